@@ -26,6 +26,8 @@ const LINE_BYTES_MAXIMUM: u64 = 1 << 20;
 /// A module of PAM that asks a server which does not answer is given up then.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
 const CHECK_LOOK_INTERVAL: Duration = Duration::from_millis(20);
+/// How often an empty group is checked for its first user.
+const GROUP_LOOK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// What the server is given when it starts.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -90,14 +92,33 @@ impl Handover {
 /// # Errors
 /// The server cannot be started.
 pub fn guard(settings: &Settings, arguments: &[&str], check: &[&str]) -> Result<ExitStatus, ConsoleError> {
-    let system = |what| move |reason| ConsoleError::System { what, reason };
-    let somebody = !members(&said("getent", &["group", GROUP])).is_empty();
-    if !somebody {
-        tracing::warn!(
-            "nobody is in the group {GROUP}: `usermod -aG {GROUP} NAME` lets somebody log in; then restart the console"
-        );
+    if !has_administrator() {
+        tracing::warn!("nobody is in the group {GROUP}: `usermod -aG {GROUP} NAME` lets somebody log in");
+        let closed = Handover::of(settings, false)?;
+        if closed.listen != Handover::of(settings, true)?.listen {
+            let ended = serve(&closed, arguments, check, Some(has_administrator))?;
+            if !has_administrator() {
+                return Ok(ended);
+            }
+        }
     }
-    let handover = Handover::of(settings, somebody)?;
+    serve(&Handover::of(settings, true)?, arguments, check, None)
+}
+
+/// Whether any user may log in.
+fn has_administrator() -> bool {
+    let group = said("getent", &["group", GROUP]);
+    !members(&group).is_empty() || is_primary(&group, &said("getent", &["passwd"]))
+}
+
+/// Runs one server process until it ends, or until `until` returns true.
+fn serve(
+    handover: &Handover,
+    arguments: &[&str],
+    check: &[&str],
+    until: Option<fn() -> bool>,
+) -> Result<ExitStatus, ConsoleError> {
+    let system = |what| move |reason| ConsoleError::System { what, reason };
     let program = std::env::current_exe().map_err(system("cannot find this program"))?;
     let (own, theirs) = UnixStream::pair().map_err(system("cannot make a socket"))?;
     let mut command = Command::new(&program);
@@ -109,10 +130,21 @@ pub fn guard(settings: &Settings, arguments: &[&str], check: &[&str]) -> Result<
     let mut server = command.spawn().map_err(system("cannot start the server"))?;
     drop(command);
     let check = check.iter().map(|word| (*word).to_owned()).collect();
-    let talked = talk(&own, &handover, &program, &Arc::new(check));
-    if let Err(error) = talked {
-        tracing::warn!("the console's server is gone: {error}");
-    }
+    std::thread::scope(|scope| {
+        let talking = scope.spawn(|| {
+            if let Err(error) = talk(&own, handover, &program, &Arc::new(check)) {
+                tracing::warn!("the console's server is gone: {error}");
+            }
+        });
+        while let Some(is_due) = until.filter(|_| !talking.is_finished()) {
+            std::thread::sleep(GROUP_LOOK_INTERVAL);
+            if is_due() {
+                // This fails only if it has ended already.
+                let _ = server.kill();
+                break;
+            }
+        }
+    });
     server.wait().map_err(system("cannot wait for the server"))
 }
 
@@ -210,6 +242,13 @@ fn members(line: &str) -> Vec<&str> {
     names.split(',').filter(|name| !name.is_empty() && *name != USER).collect()
 }
 
+/// Whether a group is the primary group of a user other than the cluster's own. The group's line does not list such users.
+fn is_primary(group: &str, passwd: &str) -> bool {
+    let number = group.split(':').nth(2).and_then(|number| number.parse().ok());
+    let others = passwd.lines().filter(|line| line.split(':').next() != Some(USER));
+    others.filter_map(ids).any(|(_, own)| Some(own) == number)
+}
+
 /// The numbers of a user and its group.
 fn ids(line: &str) -> Option<(u32, u32)> {
     let mut fields = line.split(':').skip(2);
@@ -232,6 +271,8 @@ mod tests {
         assert!(members("haclient:x:112:\n").is_empty() && members("").is_empty());
         assert_eq!(ids("hacluster:x:107:112::/var/lib/pacemaker:/usr/sbin/nologin\n"), Some((107, 112)));
         assert_eq!(ids(""), None);
+        assert!(is_primary("haclient:x:112:\n", "root:x:0:0::/:\nops1:x:1000:112::/:\n"));
+        assert!(!is_primary("haclient:x:112:\n", "hacluster:x:107:112::/:\nops1:x:112:1000::/:\n"));
     }
 
     #[test]
