@@ -33,10 +33,10 @@ impl User {
 
     /// Writes down what a user does.
     pub(crate) fn note(&self, what: impl std::fmt::Display) {
-        // Texts from outside stay on one line.
-        let what: String =
-            what.to_string().chars().map(|one| if one.is_control() { ' ' } else { one }).collect();
-        tracing::info!("audit: {} at {}: {what}", self.name, self.address.to_canonical());
+        // Anyone can choose the name of a refused log-in. It stays one word, and the entry stays one line.
+        let name = self.name.replace(|one: char| one.is_control() || one.is_whitespace(), "_");
+        let what = what.to_string().replace(char::is_control, " ");
+        tracing::info!("audit: {name} at {}: {what}", self.address.to_canonical());
     }
 }
 

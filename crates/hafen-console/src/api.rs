@@ -11,15 +11,19 @@ pub(crate) mod session;
 use std::sync::Arc;
 
 use axum::Router;
+use axum::extract::DefaultBodyLimit;
 use axum::routing::{get, post};
 
 use crate::server::Console;
+
+/// The only body that is kept in memory for a client without a session.
+const LOG_IN_BYTES_MAXIMUM: usize = 8 << 10;
 
 /// All paths of the API.
 pub(crate) fn router() -> Router<Arc<Console>> {
     Router::new()
         .route("/api/v1/about", get(session::about))
-        .route("/api/v1/log-in", post(session::log_in))
+        .route("/api/v1/log-in", post(session::log_in).layer(DefaultBodyLimit::max(LOG_IN_BYTES_MAXIMUM)))
         .route("/api/v1/log-out", post(session::log_out))
         .route("/api/v1/session", get(session::session))
         .route("/api/v1/cluster", get(cluster::picture))

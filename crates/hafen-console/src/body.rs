@@ -12,20 +12,25 @@ use axum::extract::Request;
 use axum::middleware::Next;
 use axum::response::Response;
 use futures_util::{Stream, StreamExt};
+use tokio::time::Sleep;
 
 /// More than this is not waited for.
 const READ_MAXIMUM: usize = 1 << 20;
+/// A body must arrive within this time.
 const TIMEOUT: Duration = Duration::from_secs(15);
 
-/// A body that is read on when nobody wants it any more.
-struct Whole(Option<BodyDataStream>);
+/// A body that is read on when nobody wants it any more, and its deadline.
+struct Whole(Option<BodyDataStream>, Pin<Box<Sleep>>);
 
 impl Stream for Whole {
     type Item = Result<Bytes, axum::Error>;
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         let Some(body) = &mut self.0 else { return Poll::Ready(None) };
-        let next = body.poll_next_unpin(context);
+        let mut next = body.poll_next_unpin(context);
+        if next.is_pending() && self.1.as_mut().poll(context).is_ready() {
+            next = Poll::Ready(Some(Err(axum::Error::new("the request was sent too slowly"))));
+        }
         if !matches!(next, Poll::Pending | Poll::Ready(Some(Ok(_)))) {
             self.0 = None;
         }
@@ -52,5 +57,6 @@ pub(crate) async fn read_to_the_end(request: Request, next: Next) -> Response {
     if axum::body::HttpBody::is_end_stream(request.body()) {
         return next.run(request).await;
     }
-    next.run(request.map(|body| Body::from_stream(Whole(Some(body.into_data_stream()))))).await
+    let deadline = Box::pin(tokio::time::sleep(TIMEOUT));
+    next.run(request.map(|body| Body::from_stream(Whole(Some(body.into_data_stream()), deadline)))).await
 }

@@ -6,12 +6,12 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
+use axum::Router;
 use axum::body::Body;
 use axum::extract::{ConnectInfo, DefaultBodyLimit, Request};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
-use axum::{Extension, Router};
 use hafen_client::{Client, ClientError};
 use hafen_operations::{Cluster, Failure};
 use hafen_protocol::client::{Reply, Request as Asked};
@@ -23,7 +23,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream, UnixStream};
-use tokio::sync::Semaphore;
+use tokio::sync::{Notify, Semaphore};
 use tokio_rustls::TlsAcceptor;
 use tower_http::compression::CompressionLayer;
 
@@ -145,7 +145,11 @@ impl Console {
         let user = user.clone();
         self.block(move |console| {
             let client = console.connect(&user.name, ANSWER_TIMEOUT).map_err(Failure::from)?;
-            act(&mut Cluster::of_daemon(client).by(user.origin()))
+            act(&mut Cluster::of_daemon(client).by(user.origin())).inspect_err(|refused| {
+                if refused.status == StatusCode::FORBIDDEN {
+                    user.note(format_args!("refused: {}", refused.message));
+                }
+            })
         })
         .await
     }
@@ -389,7 +393,15 @@ async fn speak(
     address: SocketAddr,
     router: Router,
 ) {
-    let service = TowerToHyperService::new(router.layer(Extension(ConnectInfo(address))));
+    let asked = Arc::new(Notify::new());
+    let notifies = Arc::clone(&asked);
+    let arrived = middleware::map_request(move |mut request: Request| {
+        notifies.notify_one();
+        request.extensions_mut().insert(ConnectInfo(address));
+        std::future::ready(request)
+    });
+    // A layer on the router itself would copy every route for each connection.
+    let service = TowerToHyperService::new(Router::new().fallback_service(router).layer(arrived));
     let mut server = auto::Builder::new(TokioExecutor::new());
     server
         .http1()
@@ -397,8 +409,11 @@ async fn speak(
         .header_read_timeout(HEAD_TIMEOUT)
         .max_buf_size(HEAD_BYTES_MAXIMUM);
     server.http2().timer(TokioTimer::new()).keep_alive_interval(HEAD_TIMEOUT).max_header_list_size(32 << 10);
-    // Whoever breaks off hears nothing any more.
-    let _ = server.serve_connection_with_upgrades(TokioIo::new(stream), service).await;
+    tokio::select! {
+        _ = server.serve_connection_with_upgrades(TokioIo::new(stream), service) => {}
+        // The timeouts above only start once the first bytes have shown the HTTP version.
+        Err(_) = tokio::time::timeout(HEAD_TIMEOUT, asked.notified()) => {}
+    }
 }
 
 /// A file of the console itself.
