@@ -1,6 +1,7 @@
 //! The picture that pages are shown, kept for each user that looks: one connection to the daemon, however many pages there are. Pages are told
 //! what differs; one that was away for a moment goes on where it was.
 
+use std::cell::OnceCell;
 use std::collections::{HashMap, VecDeque};
 use std::sync::mpsc::{self, RecvTimeoutError, SyncSender};
 use std::sync::{Arc, Mutex, Weak};
@@ -10,6 +11,7 @@ use axum::body::Bytes;
 use hafen_client::{Client, ClientError, Hangup};
 use hafen_operations::{Cluster, Failure};
 use hafen_protocol::client::{Event, Request};
+use serde::Serialize;
 use serde_json::{Map, Value, json};
 use tokio::sync::broadcast;
 
@@ -22,7 +24,7 @@ const PULSE_INTERVAL: Duration = Duration::from_secs(1);
 /// The picture is looked at anew after so long, also where no event asks for it: for processors and memory.
 const LOOK_INTERVAL: Duration = Duration::from_secs(10);
 /// Events come in bursts: what belongs together is told together.
-const GATHER: Duration = Duration::from_millis(60);
+const GATHER: Duration = Duration::from_millis(15);
 /// After a look the daemon has rest for so many times as long: a large cluster is not kept busy by being looked at.
 const REST_FACTOR: u32 = 4;
 /// A daemon that does not answer within this counts as gone.
@@ -64,6 +66,8 @@ struct State {
     /// Counts changes from the time on at which this picture was begun: no other picture has the same numbers.
     sequence: u64,
     picture: Map<String, Value>,
+    /// The picture as it is sent. All pages that open before the next change share it.
+    whole: OnceCell<Bytes>,
     recent: VecDeque<(u64, Bytes)>,
     /// When the daemon answered last.
     heard_ms: u64,
@@ -79,7 +83,8 @@ pub(crate) fn now_ms() -> u64 {
 }
 
 /// A message of a stream of events.
-fn frame(kind: &str, sequence: Option<u64>, data: &Value) -> Bytes {
+fn frame(kind: &str, sequence: Option<u64>, data: &impl Serialize) -> Bytes {
+    let data = serde_json::to_string(data).unwrap_or_default();
     let id = sequence.map(|sequence| format!("id: {sequence}\n")).unwrap_or_default();
     format!("{id}event: {kind}\ndata: {data}\n\n").into()
 }
@@ -89,6 +94,7 @@ impl Default for State {
         Self {
             sequence: now_ms(),
             picture: Map::new(),
+            whole: OnceCell::new(),
             recent: VecDeque::new(),
             heard_ms: 0,
             failure: None,
@@ -152,13 +158,13 @@ impl Feed {
     /// How busy machines were, up to now.
     fn whole_hour(&self, names: &Map<String, Value>) -> Option<Bytes> {
         let all = locked(&self.hour).all(names.keys());
-        (!all.is_empty()).then(|| frame("hour", None, &all.into()))
+        (!all.is_empty()).then(|| frame("hour", None, &all))
     }
 
     fn tell_minute(&self) {
         let state = locked(&self.state);
         if let Some(names) = state.curves() {
-            let _ = self.pages.send(frame("minute", None, &locked(&self.hour).last(names.keys()).into()));
+            let _ = self.pages.send(frame("minute", None, &locked(&self.hour).last(names.keys())));
         }
     }
 
@@ -178,8 +184,9 @@ impl Feed {
             return;
         }
         state.sequence += 1;
+        state.whole.take();
         let sequence = state.sequence;
-        let told = if is_first { state.whole() } else { frame("change", Some(sequence), &difference.into()) };
+        let told = if is_first { state.whole() } else { frame("change", Some(sequence), &difference) };
         state.recent.push_back((sequence, told.clone()));
         while state.recent.len() > RECENT_MAXIMUM || state.recent_bytes() > RECENT_BYTES_MAXIMUM {
             state.recent.pop_front();
@@ -203,7 +210,8 @@ impl Feed {
 
 impl State {
     fn whole(&self) -> Bytes {
-        frame("picture", Some(self.sequence), &Value::Object(self.picture.clone()))
+        let write = || frame("picture", Some(self.sequence), &self.picture);
+        self.whole.get_or_init(write).clone()
     }
 
     /// The machines that pages draw curves of.
@@ -297,8 +305,8 @@ impl Watcher {
         let (sender, news) = mpsc::sync_channel(EVENTS_MAXIMUM);
         let _followed = self.follow(sender)?;
         let mut looked_at: Option<Instant> = None;
-        let mut not_before = Instant::now();
-        let mut is_due = false;
+        let mut not_before = Instant::now() + GATHER;
+        let mut is_due = true;
         loop {
             let pause =
                 if is_due { not_before.saturating_duration_since(Instant::now()) } else { PULSE_INTERVAL };
@@ -312,11 +320,11 @@ impl Watcher {
                     is_new
                 }
                 Err(RecvTimeoutError::Timeout) => false,
-                // Who may not read events is shown the rest.
+                // Who may not read events is shown the rest, by polling.
                 Err(RecvTimeoutError::Disconnected) => {
                     std::thread::sleep(PULSE_INTERVAL);
                     cluster.running()?.request(Request::WhoAmI)?;
-                    false
+                    true
                 }
             };
             is_due |= is_new || looked_at.is_none_or(|at| at.elapsed() >= LOOK_INTERVAL);

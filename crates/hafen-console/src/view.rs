@@ -178,6 +178,7 @@ impl View {
         let status = &picture.status;
         let definitions: BTreeMap<String, _> =
             virtual_machines(cib).into_iter().map(|machine| (machine.id.clone(), machine)).collect();
+        let reports: BTreeMap<_, _> = status.resources.iter().rev().map(|one| (&one.id, one)).collect();
         let mut machines = BTreeMap::new();
         let mut resources = BTreeMap::new();
         for (at, found) in picture.resources.iter().enumerate() {
@@ -186,7 +187,7 @@ impl View {
                 resources.insert(found.id.clone(), resource(picture, at, found, condition));
                 continue;
             };
-            let report = status.resources.iter().find(|report| report.id == found.name);
+            let report = reports.get(&found.name).copied();
             let told = |of: fn(&hafen_protocol::client::ResourceReport) -> Option<u64>| report.and_then(of);
             let definition = machine.definition.as_ref();
             let view = MachineView {
