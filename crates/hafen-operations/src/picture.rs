@@ -136,11 +136,13 @@ impl Picture {
         Some((self.resources.get(at)?, self.conditions.get(at).copied().unwrap_or_default()))
     }
 
-    /// What should run and does not, though it is not known to have failed where it is.
+    /// What should run and does not, though it is not known to have failed where it is. What this host cannot see is left out.
     pub fn idle(&self) -> impl Iterator<Item = (&Whereabouts, Condition)> {
         let all = self.resources.iter().zip(self.conditions.iter().copied());
         all.filter(|(resource, condition)| {
-            resource.is_primitive && resource.hosts.is_empty() && *condition == Condition::Wrong
+            let is_idle =
+                resource.is_primitive && resource.hosts.is_empty() && *condition == Condition::Wrong;
+            is_idle && !self.is_unknown(resource)
         })
     }
 

@@ -92,7 +92,9 @@ fn lost(picture: &Picture, host: &HostReport, moment: &dyn Fn(u64) -> String) ->
         let (_, words) = fencing_words(record);
         why = if why.is_empty() { words } else { format!("{why}; {words}") };
     }
-    let mut holds_up: Vec<String> = picture.lost_with(name).map(|resource| resource.id.clone()).collect();
+    // A host that is cut off does not know that the resources of another one are down.
+    let down = picture.lost_with(name).filter(|_| picture.sees_all());
+    let mut holds_up: Vec<String> = down.map(|resource| resource.id.clone()).collect();
     if gap.is_some() {
         let waits = picture.idle().filter(|(resource, _)| picture.failures_of(resource).next().is_none());
         holds_up.extend(waits.map(|(resource, _)| resource.id.clone()));
