@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use hafen_cib::Cib;
 use hafen_cib::merge::{Conflict, touched};
 use hafen_protocol::client::ChangeRecord;
+use hafen_scheduler::playing::carried_out;
 use hafen_scheduler::{Preview, Whereabouts, whereabouts};
 
 use crate::cluster::now;
-use crate::halts::{preview_with, without};
+use crate::halts::{PLANS_MAXIMUM, preview_with, without};
 use crate::history::state_before;
 use crate::hosts::ends_of;
 use crate::{Cluster, Failure, Forget, Passing, Proposal, merged};
@@ -63,12 +64,47 @@ impl Considered {
         staying
     }
 
-    /// The cluster as it would be once everything that is restarted runs again.
+    /// The cluster as it would be once the changes are carried out, and everything that is restarted runs again.
     #[must_use]
     pub fn lasting(&self) -> Cib {
         let mut after = self.after.clone();
         without(self.passing.iter().filter_map(Passing::halt).cloned(), &mut after);
-        after
+        carried_out(&after, now(), PLANS_MAXIMUM)
+    }
+
+    /// What the plan does not show: constraints that a move replaces, and requests that take effect only later.
+    #[must_use]
+    pub fn caveats(&self, proposals: &[Proposal]) -> Vec<String> {
+        let all = std::cell::LazyCell::new(|| whereabouts(&self.after, now()));
+        let changed = std::cell::LazyCell::new(|| touched(&self.before, &self.after));
+        let mut found = Vec::new();
+        for proposal in proposals {
+            let name = proposal.subject();
+            match proposal {
+                Proposal::Move { .. } => {
+                    let is_its = |id: &&str| {
+                        self.before.document().by_id(id).is_some_and(|old| old.attribute("rsc") == Some(name))
+                    };
+                    let replaced = changed.iter().map(|(_, one)| one.id.as_str()).filter(is_its);
+                    found.extend(
+                        replaced.map(|id| format!("moving {name} drops the existing constraint {id}")),
+                    );
+                }
+                Proposal::Start { .. } | Proposal::Stop { .. } => {
+                    let is_part = |one: &Whereabouts| {
+                        std::iter::successors(Some(one), |one| all.get(one.parent?))
+                            .any(|one| one.name == name)
+                    };
+                    if all.iter().any(|one| one.is_unmanaged && is_part(one)) {
+                        found.push(format!(
+                            "{name} is unmanaged or in maintenance: the change takes effect when that ends"
+                        ));
+                    }
+                }
+                _ => {}
+            }
+        }
+        found
     }
 
     fn leaves(&self, one: &Whereabouts, host: &str) -> bool {

@@ -17,7 +17,7 @@ const HALT_SECONDS: u64 = 300;
 /// After so long whoever restarted it is gone.
 const FORGOTTEN_SECONDS: u64 = 20;
 /// So many plans are played out to find out what starts again.
-const PLANS_MAXIMUM: usize = 8;
+pub(crate) const PLANS_MAXIMUM: usize = 8;
 
 /// A resource that is stopped, to be started again.
 #[derive(Debug, Clone, PartialEq, Eq)]

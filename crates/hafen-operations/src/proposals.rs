@@ -99,7 +99,8 @@ impl Proposal {
         match self {
             Self::Move { resource, host, until: None } => format!("Move {resource} to {host}"),
             Self::Move { resource, host, until: Some(until) } => {
-                format!("Move {resource} to {host} and hold it there until {until}")
+                let how_long = if until.contains(['-', ':']) { "until" } else { "for" };
+                format!("Move {resource} to {host} and hold it there {how_long} {until}")
             }
             Self::Clear { resource } => format!("Remove what moves of {resource} left behind"),
             Self::Start { resource } => format!("Start {resource}"),

@@ -1,7 +1,7 @@
 //! What a move would lead to, before it is made: a quick answer for all hosts, and all that follows for one.
 
 use hafen_cib::Cib;
-use hafen_scheduler::explain::{Destination, Explanation, destinations};
+use hafen_scheduler::explain::{Destination, Explanation, destinations, turned_away};
 use hafen_scheduler::{Fate, Preview, Settling, forecast, preview, settle};
 
 use crate::cluster::now;
@@ -59,7 +59,21 @@ impl Cluster {
         let name = named.resource()?.name.clone();
         // A move begins by taking back the last one.
         clear_moves(&mut cib, &name, None, None);
-        destinations(&cib, now(), &name).map_err(|_| Failure::NoSuchResource(name))
+        let mut all = destinations(&cib, now(), &name).map_err(|_| Failure::NoSuchResource(name))?;
+        if named.primitives(false).iter().any(|one| one.is_unmanaged && !one.hosts.is_empty()) {
+            for place in all.iter_mut().filter(|place| !place.runs_here) {
+                place.obstacles = vec!["it is unmanaged, or it or its host is in maintenance".to_owned()];
+            }
+        }
+        // What it is colocated with may come along, or be promoted there. Only a plan with the move can tell.
+        for place in
+            all.iter_mut().filter(|place| place.obstacles.iter().any(|why| why.starts_with("colocation ")))
+        {
+            if gets_there(&cib, &named, &place.host) {
+                place.obstacles.clear();
+            }
+        }
+        Ok(all)
     }
 
     /// What the move of a resource to a host would lead to.
@@ -83,6 +97,13 @@ impl Cluster {
         });
         Ok(stranded.filter(|stranded| !stranded.resources.is_empty()).collect())
     }
+}
+
+fn gets_there(cib: &Cib, named: &Named, host: &str) -> bool {
+    let Ok(planned) = Move::to(named, host, &Wish::default()) else { return false };
+    let mut with = cib.clone();
+    planned.put(&mut with);
+    turned_away(&with, now(), &[planned.resource], host).is_ok_and(|why| why.iter().all(Vec::is_empty))
 }
 
 fn prospect(cib: &Cib, named: &Named, host: &str) -> Result<Prospect, Failure> {
