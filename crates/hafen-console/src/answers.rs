@@ -2,6 +2,7 @@
 
 use axum::Json;
 use axum::http::StatusCode;
+use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use hafen_operations::{Disputed, Failure};
 use serde::Serialize;
@@ -73,6 +74,20 @@ impl IntoResponse for Refused {
         let status = StatusCode::from_u16(self.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         (status, Json(self)).into_response()
     }
+}
+
+/// Gives the framework's own refusals, such as that of a malformed body, the form of all others.
+pub(crate) async fn as_json(response: Response) -> Response {
+    const TEXT_BYTES_MAXIMUM: usize = 4 << 10;
+    let status = response.status();
+    let is_text =
+        response.headers().get(CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"text/plain"));
+    if !status.is_client_error() || !is_text {
+        return response;
+    }
+    let text = axum::body::to_bytes(response.into_body(), TEXT_BYTES_MAXIMUM).await;
+    let text = text.unwrap_or_else(|_| "The request is malformed".into());
+    Refused::new(status, "malformed", String::from_utf8_lossy(&text)).into_response()
 }
 
 impl From<Failure> for Refused {

@@ -44,4 +44,5 @@ pub(crate) fn router() -> Router<Arc<Console>> {
         .route("/api/v1/proposals/apply", post(proposals::apply))
         .route("/api/v1/history", get(history::history))
         .route("/api/v1/openapi.json", get(cluster::openapi))
+        .layer(axum::middleware::map_response(crate::answers::as_json))
 }

@@ -87,6 +87,8 @@ pub(crate) fn explained_now(cluster: &mut Cluster, id: &str) -> Result<Explained
     hafen_cib::upgrade::upgrade(&mut cib);
     let found =
         explain(&cib, now_ms() / 1_000, id, None).map_err(|_| Failure::NoSuchResource(id.to_owned()))?;
+    // An instance of a clone is configured without its number.
+    let id = if cib.document().by_id(id).is_some() { id } else { id.split(':').next().unwrap_or(id) };
     Ok(Explained {
         resource: found.resource,
         notes: found.notes,
@@ -160,12 +162,14 @@ fn proposals(edit: &Edit) -> Option<Vec<Proposal>> {
     Some(vec![one])
 }
 
-/// The constraints that name a resource.
+/// The constraints that name a resource, or the group or clone that contains it.
 fn rules(cib: &Cib, id: &str) -> Vec<Rule> {
     let all = cib.constraints().into_iter().flat_map(|all| all.children());
+    let family = std::iter::successors(cib.document().by_id(id), |one| one.parent());
+    let family: Vec<&str> = family.filter_map(|one| one.id()).collect();
     let names = |one: &hafen_cib::Element<'_>| {
         let refers = |(name, value): (&str, &str)| {
-            value == id && matches!(name, "rsc" | "with-rsc" | "first" | "then" | "id")
+            family.contains(&value) && matches!(name, "rsc" | "with-rsc" | "first" | "then" | "id")
         };
         let mut parts = std::iter::once(*one).chain(one.descendants());
         parts.any(|part| part.attributes().any(refers))

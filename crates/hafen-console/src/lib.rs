@@ -20,6 +20,7 @@ mod metrics;
 mod moves;
 mod openapi;
 mod outcome;
+mod past;
 mod server;
 mod sessions;
 mod view;

@@ -16,7 +16,8 @@ use serde_json::{Map, Value, json};
 use tokio::sync::broadcast;
 
 use crate::hour::Hour;
-use crate::view::{View, is_told};
+use crate::past::is_told;
+use crate::view::View;
 use crate::{Connect, locked};
 
 /// How often pages hear that they are still told everything.
@@ -307,6 +308,7 @@ impl Watcher {
         let mut looked_at: Option<Instant> = None;
         let mut not_before = Instant::now() + GATHER;
         let mut is_due = true;
+        let mut interval = LOOK_INTERVAL;
         loop {
             let pause =
                 if is_due { not_before.saturating_duration_since(Instant::now()) } else { PULSE_INTERVAL };
@@ -327,7 +329,7 @@ impl Watcher {
                     true
                 }
             };
-            is_due |= is_new || looked_at.is_none_or(|at| at.elapsed() >= LOOK_INTERVAL);
+            is_due |= is_new || looked_at.is_none_or(|at| at.elapsed() >= interval);
             if is_due && Instant::now() >= not_before {
                 let began = Instant::now();
                 let (picture, cib) = cluster.look()?;
@@ -336,6 +338,8 @@ impl Watcher {
                     self.feed.show(view);
                 }
                 (looked_at, is_due) = (Some(Instant::now()), false);
+                // A countdown has no events.
+                interval = picture.status.stops_in_seconds.map_or(LOOK_INTERVAL, |_| PULSE_INTERVAL);
                 not_before = Instant::now() + began.elapsed() * REST_FACTOR;
             } else {
                 cluster.running()?.request(Request::WhoAmI)?;

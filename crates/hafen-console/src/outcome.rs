@@ -85,6 +85,7 @@ impl Outcome {
         }));
         lines.extend(preview.gaps.iter().map(|gap| said(Kind::Unprotected, "", gap.to_string())));
         lines.extend(preview.warnings.iter().map(|warning| said(Kind::Warning, "", warning.clone())));
+        lines.extend(considered.caveats(proposals).into_iter().map(|text| said(Kind::Warning, "", text)));
         if preview.is_last_host {
             let text = "no host is left that may run resources".to_owned();
             lines.push(said(Kind::Unprotected, "", text));
@@ -134,9 +135,10 @@ fn line(one: &Consequence) -> Line {
         _ => Kind::Changes,
     };
     let verb = (kind == Kind::Changes).then(|| one.verb.to_lowercase());
-    let reason = match (verb, &one.reason) {
+    // The scheduler gives this reason for every stop, also for one that was asked for.
+    let reason = match (verb, one.reason.clone().filter(|reason| reason != "node availability")) {
         (Some(verb), Some(reason)) => Some(format!("{verb}: {reason}")),
-        (verb, reason) => verb.or_else(|| reason.clone()),
+        (verb, reason) => verb.or(reason),
     };
     Line {
         kind,

@@ -4,11 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_cib::Cib;
 use hafen_operations::{Act, Condition, Picture, Problem, Proposal, Urgency, condition_of_host, problems};
-use hafen_protocol::client::{Advice, Event, EventResult};
+use hafen_protocol::client::{Advice, Event, FenceOutcome};
 use hafen_scheduler::{Fate, Whereabouts, forecast};
 use hafen_vm::virtual_machines;
 use serde::Serialize;
 use utoipa::ToSchema;
+
+use crate::past::{PastView, recent};
 
 /// How a host or a resource is. `wrong` needs somebody, `busy` is being done, `idle` is off on purpose.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, ToSchema)]
@@ -151,21 +153,6 @@ pub(crate) struct ProblemView {
     details: Vec<String>,
 }
 
-/// Something that happened.
-#[derive(Debug, Clone, Serialize, ToSchema)]
-pub(crate) struct PastView {
-    number: u64,
-    wall_ms: u64,
-    host: String,
-    kind: String,
-    text: String,
-    cause: String,
-    /// The version of the configuration that it led to.
-    version: Option<String>,
-    resource: Option<String>,
-    about_host: Option<String>,
-}
-
 impl View {
     /// `past`: events, the oldest first.
     pub(crate) fn of<'e>(
@@ -238,64 +225,12 @@ impl View {
                 outlook: outlook(picture, &machines, &asks),
             },
             hosts: hosts.collect(),
-            problems: problems(picture, moment).into_iter().map(|one| problem(one, &asks)).collect(),
-            past: past.rev().filter(|event| is_told(event)).take(PAST_MAXIMUM).map(PastView::from).collect(),
+            problems: rows(picture, moment, &asks),
+            past: recent(past),
             machines,
             resources,
         }
     }
-}
-
-/// So many events a page is given.
-const PAST_MAXIMUM: usize = 100;
-
-/// Whether an event is for people. What is ordered and answered for each monitor is not.
-pub(crate) fn is_told(event: &Event) -> bool {
-    let is_monitor = event.operation.as_deref() == Some("monitor");
-    let has_failed = event.result == Some(EventResult::Failed);
-    match event.kind.as_str() {
-        "execute" | "plan" | "plan-ended" | "settled" | "copy" | "copied" | "executor" | "attribute" => false,
-        "coordinator" | "hosts" | "started" => false,
-        kind if kind.starts_with("view") => false,
-        "result" => !is_monitor || has_failed,
-        _ => true,
-    }
-}
-
-impl From<&Event> for PastView {
-    fn from(event: &Event) -> Self {
-        Self {
-            number: event.number,
-            wall_ms: event.wall_ms,
-            host: event.host.clone(),
-            kind: event.kind.clone(),
-            text: done(event).unwrap_or_else(|| event.text.clone()),
-            // The key of a transition is for programs.
-            cause: if event.cause.split(':').count() == 4 { String::new() } else { event.cause.clone() },
-            version: event.version.clone(),
-            resource: event.resource.clone(),
-            about_host: event.about_host.clone(),
-        }
-    }
-}
-
-/// What was done to a resource, where that went as planned.
-fn done(event: &Event) -> Option<String> {
-    let (resource, host) = (event.resource.as_ref()?, event.about_host.as_ref()?);
-    if event.kind != "result" || event.result != Some(EventResult::Ok) {
-        return None;
-    }
-    let verb = match event.operation.as_deref()? {
-        "start" => "started on",
-        "stop" => "stopped on",
-        "migrate_to" => "left",
-        "migrate_from" => "arrived on",
-        "promote" => "was promoted on",
-        "demote" => "was demoted on",
-        _ => return None,
-    };
-    let took = event.took_ms.filter(|took| *took >= 1_000).map(|took| format!(" in {} s", took / 1_000));
-    Some(format!("{resource} {verb} {host}{}", took.unwrap_or_default()))
 }
 
 /// What a machine needs of a host, as the scheduler counts it.
@@ -315,7 +250,8 @@ fn resource(picture: &Picture, place: usize, found: &Whereabouts, condition: Sta
     };
     ResourceView {
         condition,
-        state: found.state.to_owned(),
+        // The scheduler gives groups and clones no state of their own.
+        state: if found.is_primitive || found.hosts.is_empty() { found.state } else { "Started" }.to_owned(),
         kind,
         agent: found.agent.clone(),
         hosts: found.hosts.clone(),
@@ -353,7 +289,7 @@ fn outlook(
     }
     let starting = machines.values().filter(|machine| machine.next_host.is_some()).count();
     let when = match asks.iter().next() {
-        Some(host) => format!("as soon as somebody has said that {host} is off"),
+        Some(host) => format!("once {host} is known to be off. It may still be running"),
         None => "as soon as the lost host is proven off".to_owned(),
     };
     match starting {
@@ -363,6 +299,39 @@ fn outlook(
         1 => Some(format!("1 starts elsewhere {when}.")),
         all => Some(format!("{all} start elsewhere {when}.")),
     }
+}
+
+/// The rows of "what is wrong".
+fn rows(picture: &Picture, moment: &dyn Fn(u64) -> String, asks: &BTreeSet<&str>) -> Vec<ProblemView> {
+    // The row about quorum names the hosts that are not seen. They may be well.
+    let is_unseen = |one: &Problem| {
+        let host = picture.status.hosts.iter().find(|host| Some(&host.name) == one.host.as_ref());
+        !picture.sees_all() && one.kind == "host" && host.is_some_and(|host| host.state == "offline")
+    };
+    let all = problems(picture, moment).into_iter().filter(|one| !is_unseen(one));
+    all.map(|one| problem(one, asks)).chain(last_fencing(picture, moment)).collect()
+}
+
+/// A recovery that went well leaves no problem behind, but whoever looks in the morning should learn of it.
+fn last_fencing(picture: &Picture, moment: &dyn Fn(u64) -> String) -> Option<ProblemView> {
+    const SHOWN_SECONDS: u64 = 12 * 3_600;
+    let record = picture.fencings.iter().rfind(|record| record.outcome == FenceOutcome::Succeeded)?;
+    (picture.seen_at.saturating_sub(record.began_ms / 1_000) < SHOWN_SECONDS).then(|| ProblemView {
+        urgency: "leftover",
+        condition: State::Warn,
+        kind: "fenced",
+        cause: format!("{} was fenced at {}", record.target, moment(record.began_ms)),
+        why: "anything that ran there was interrupted".to_owned(),
+        host: Some(record.target.clone()),
+        resource: None,
+        holds_up: Vec::new(),
+        since_ms: Some(record.began_ms),
+        fix: String::new(),
+        proposal: None,
+        acknowledges: None,
+        asks_about: None,
+        details: Vec::new(),
+    })
 }
 
 fn problem(found: Problem, asks: &BTreeSet<&str>) -> ProblemView {
@@ -375,7 +344,10 @@ fn problem(found: Problem, asks: &BTreeSet<&str>) -> ProblemView {
         None if ["move", "restart"].contains(&found.kind) => {
             proposal = found.resource.clone().map(|resource| Proposal::Clear { resource });
         }
-        None => {}
+        None => {
+            let host = found.fix.split('`').find_map(|command| command.strip_prefix("hafen node ready "));
+            proposal = host.map(|host| Proposal::Online { host: host.to_owned() });
+        }
     }
     let is_about = |host: &&str| match &found.host {
         Some(own) => own == host,

@@ -30,7 +30,9 @@ pub(super) fn run(options: ConsoleOptions, connection: &Connection) -> anyhow::R
         true => given.filter(|_| !options.behind_guard),
         false => given.or_else(own_certificate),
     };
-    let others = if options.others.is_empty() { others() } else { options.others };
+    // The hosts of a lab are not those of this machine's corosync.conf.
+    let others =
+        if options.others.is_empty() && connection.host.is_none() { others() } else { options.others };
     let settings =
         Settings { connect, listen: options.listen, certificate, accounts: options.accounts, others };
     if is_served_here {

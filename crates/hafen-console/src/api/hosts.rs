@@ -145,7 +145,7 @@ fn found(cluster: &mut Cluster, name: &str) -> Result<Evidence, Refused> {
                 let (host, reasons) = match one.fate {
                     Fate::Starts { host } | Fate::Waits { host, .. } => (Some(host), Vec::new()),
                     Fate::GoesOnWithout { hosts } => {
-                        (None, vec![format!("it goes on on {}", hosts.join(", "))])
+                        (None, vec![format!("Its other instances keep running on {}", hosts.join(", "))])
                     }
                     Fate::Nowhere { reasons } => (None, reasons.iter().map(ToString::to_string).collect()),
                 };

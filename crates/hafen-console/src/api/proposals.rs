@@ -168,6 +168,13 @@ fn agreed(proposed: &Proposed, outcome: Outcome) -> Result<Outcome, Refused> {
     let refused = |kind, text: &str, outcome| {
         Err(Refused { outcome: Some(Box::new(outcome)), ..Refused::new(StatusCode::CONFLICT, kind, text) })
     };
+    if proposed.seen.is_none() {
+        return refused(
+            "outcome",
+            "`seen` is missing: repeat the request with that of this outcome",
+            outcome,
+        );
+    }
     if proposed.seen.as_deref() != Some(&outcome.seen) {
         let text = "This would lead to something else now than what was looked at: look again";
         return refused("outcome", text, outcome);

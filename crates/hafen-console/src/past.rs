@@ -1,0 +1,128 @@
+//! The daemon's events as pages list them.
+
+use std::collections::BTreeMap;
+
+use hafen_protocol::client::{Event, EventResult};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+/// Something that happened.
+#[derive(Debug, Clone, Serialize, ToSchema)]
+pub(crate) struct PastView {
+    number: u64,
+    wall_ms: u64,
+    host: String,
+    kind: String,
+    text: String,
+    cause: String,
+    /// The version of the configuration that it led to.
+    version: Option<String>,
+    resource: Option<String>,
+    about_host: Option<String>,
+}
+
+/// So many events a page is given.
+const PAST_MAXIMUM: usize = 100;
+
+/// Whether an event is for people. What is ordered and answered for each monitor is not.
+pub(crate) fn is_told(event: &Event) -> bool {
+    let is_routine = matches!(event.operation.as_deref(), Some("monitor" | "notify"));
+    let has_failed = event.result == Some(EventResult::Failed);
+    match event.kind.as_str() {
+        "execute" | "plan" | "plan-ended" | "settled" | "copy" | "copied" | "executor" | "attribute" => false,
+        "coordinator" | "hosts" => false,
+        kind if kind.starts_with("view") => false,
+        "result" => !is_routine || has_failed,
+        _ => true,
+    }
+}
+
+impl From<&Event> for PastView {
+    fn from(event: &Event) -> Self {
+        Self {
+            number: event.number,
+            wall_ms: event.wall_ms,
+            host: event.host.clone(),
+            kind: event.kind.clone(),
+            text: done(event).unwrap_or_else(|| event.text.clone()),
+            // The key of a transition is for programs.
+            cause: if event.cause.split(':').count() == 4 { String::new() } else { event.cause.clone() },
+            version: event.version.clone(),
+            resource: event.resource.clone(),
+            about_host: event.about_host.clone(),
+        }
+    }
+}
+
+/// What was done to a resource, where that went as planned.
+fn done(event: &Event) -> Option<String> {
+    let (resource, host) = (event.resource.as_ref()?, event.about_host.as_ref()?);
+    if event.kind != "result" || event.result != Some(EventResult::Ok) {
+        return None;
+    }
+    let verb = match event.operation.as_deref()? {
+        "start" => "started on",
+        "stop" => "stopped on",
+        "migrate_to" => "left",
+        "migrate_from" => "arrived on",
+        "promote" => "was promoted on",
+        "demote" => "was demoted on",
+        _ => return None,
+    };
+    let took = event.took_ms.filter(|took| *took >= 1_000).map(|took| format!(" in {} s", took / 1_000));
+    Some(format!("{resource} {verb} {host}{}", took.unwrap_or_default()))
+}
+
+/// The last events, the newest first. The three steps of a live migration become one entry: its stop on the source is no outage.
+pub(crate) fn recent<'e>(events: impl DoubleEndedIterator<Item = &'e Event>) -> Vec<PastView> {
+    let events: Vec<&Event> = events.rev().filter(|event| is_told(event)).take(3 * PAST_MAXIMUM).collect();
+    let mut told: Vec<PastView> = Vec::new();
+    // For each resource in migration: its `migrate_to`, and whether it has arrived.
+    let mut moves: BTreeMap<&str, (&Event, bool)> = BTreeMap::new();
+    for event in events.into_iter().rev() {
+        let mut view = PastView::from(event);
+        if let Some(resource) = event.resource.as_deref().filter(|_| event.kind == "result") {
+            let operation = event.operation.as_deref().filter(|_| event.result == Some(EventResult::Ok));
+            match (operation, moves.remove(resource)) {
+                (Some("migrate_to"), _) => drop(moves.insert(resource, (event, false))),
+                (Some("migrate_from"), Some((left, _))) => {
+                    told.retain(|one| one.number != left.number);
+                    let [from, to] = [left, event].map(|one| one.about_host.as_deref().unwrap_or_default());
+                    view.text = format!("{resource} moved live from {from} to {to}");
+                    moves.insert(resource, (left, true));
+                }
+                (Some("stop"), Some((left, true))) if left.about_host == event.about_host => continue,
+                _ => {}
+            }
+        }
+        told.push(view);
+    }
+    told.into_iter().rev().take(PAST_MAXIMUM).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn texts(steps: &[(&str, &str)]) -> Vec<String> {
+        let event = |(&(operation, host), number): (&(&str, &str), u64)| Event {
+            number,
+            kind: "result".into(),
+            resource: Some("vm1".into()),
+            operation: Some(operation.into()),
+            about_host: Some(host.into()),
+            result: Some(EventResult::Ok),
+            ..Event::default()
+        };
+        let events: Vec<Event> = steps.iter().zip(1..).map(event).collect();
+        recent(events.iter()).into_iter().map(|one| one.text).collect()
+    }
+
+    #[test]
+    fn a_live_migration_is_one_entry_and_a_real_stop_is_kept() {
+        let moved =
+            [("migrate_to", "a"), ("migrate_from", "b"), ("stop", "a"), ("notify", "b"), ("stop", "b")];
+        assert_eq!(texts(&moved), ["vm1 stopped on b", "vm1 moved live from a to b"]);
+        assert_eq!(texts(&[("migrate_to", "a"), ("stop", "a")]), ["vm1 stopped on a", "vm1 left a"]);
+    }
+}
