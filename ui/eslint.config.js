@@ -15,5 +15,7 @@ export default typescript.config(
       parserOptions: { parser: typescript.parser, extraFileExtensions: ['.svelte'], svelteConfig },
     },
   },
-  { rules: { 'svelte/no-at-html-tags': 'off', 'svelte/no-navigation-without-resolve': 'off' } },
+  { rules: { 'svelte/no-navigation-without-resolve': 'off' } },
+  // Icons are the only markup that is inserted as such. They are part of the build.
+  { files: ['src/parts/Icon.svelte'], rules: { 'svelte/no-at-html-tags': 'off' } },
 );

@@ -4,6 +4,7 @@
   import { api } from './api';
   import { cluster } from './cluster.svelte';
   import { desk } from './desk.svelte';
+  import { headline } from './model/board';
   import { duration } from './model/format';
   import Board from './pages/Board.svelte';
   import Changes from './pages/Changes.svelte';
@@ -20,7 +21,10 @@
   import Top from './parts/Top.svelte';
   import Tray from './parts/Tray.svelte';
   import Tree from './parts/Tree.svelte';
-  import { onKey } from './keys';
+  import { menuAtPointer, onKey } from './keys';
+  import { situation } from './model/picture';
+  import { pageOf } from './model/resources';
+  import { onPress } from './press';
 
   const view = $derived(cluster.view);
   const page = $derived(desk.route.page);
@@ -32,10 +36,24 @@
     .catch(() => desk.leave());
 
   // The outcome is that of now, whatever others change meanwhile.
-  const version = $derived(view?.about.version);
+  const basis = $derived(view && desk.draft.proposals.length ? situation(view) : '');
+  let planned = '';
   $effect(() => {
-    if (version) untrack(() => void desk.consider());
+    if (basis && planned) untrack(() => void desk.consider());
+    planned = basis;
   });
+
+  // Keyboard users continue in the content of a new page, not at the top of the document.
+  let main = $state<HTMLElement>();
+  $effect(() => {
+    void desk.route;
+    if (document.activeElement === document.body) untrack(() => main?.focus({ preventScroll: true }));
+  });
+
+  function skip(event: MouseEvent): void {
+    event.preventDefault();
+    main?.focus();
+  }
 
   /** A link within the console opens without loading the page anew. */
   function onClick(event: MouseEvent): void {
@@ -51,7 +69,7 @@
     const name = view?.about.cluster ?? 'Hafen';
     const { route } = desk;
     const heads: Partial<Record<typeof page, string | null | undefined>> = {
-      board: view?.about.headline,
+      board: view && headline(view),
       changes: 'Your changes',
       history: 'History',
       login: 'Log in',
@@ -62,23 +80,23 @@
   });
 </script>
 
-<svelte:window onclick={onClick} onkeydown={onKey} />
+<svelte:window onclick={onClick} onkeydown={onKey} oncontextmenu={menuAtPointer} onpointerdown={onPress} />
 <svelte:head><title>{title}</title></svelte:head>
 
 {#if page === 'login'}
   <Login />
 {:else if desk.user}
-  <a class="skip" href="#main">To the content</a>
+  <a class="skip" href="#main" onclick={skip}>To the content</a>
   <Top />
   {#if cluster.isCutOff}<CutOff />{/if}
   <div class={['stage', { stale: cluster.isCutOff, 'with-tree': hasTree }]} inert={cluster.isCutOff}>
     {#if view}
       {#if hasTree}<Tree {view} />{/if}
-      <main id="main">
+      <main id="main" tabindex="-1" bind:this={main}>
         {#if desk.route.page === 'board'}
           <Board {view} move={desk.route.move} />
         {:else if desk.route.page === 'resource'}
-          {#key desk.route.name}<ResourcePage {view} name={desk.route.name} />{/key}
+          {#key desk.route.name}<ResourcePage {view} name={pageOf(view, desk.route.name)} />{/key}
         {:else if desk.route.page === 'host'}
           {#key desk.route.name}<HostPage {view} name={desk.route.name} />{/key}
         {:else if desk.route.page === 'fence'}
@@ -98,7 +116,7 @@
   </div>
   {#if page !== 'changes'}<Tray />{/if}
   <Foot />
-  {#if desk.menu}<Menu {...desk.menu} />{/if}
-  {#if desk.dialog === 'find' && view}<Find {view} />{/if}
+  {#if desk.menu && !cluster.isCutOff}<aside aria-label="Menu"><Menu {...desk.menu} /></aside>{/if}
+  {#if desk.dialog === 'find' && view && !cluster.isCutOff}<Find {view} />{/if}
   {#if desk.dialog === 'keys'}<Keys />{/if}
 {/if}

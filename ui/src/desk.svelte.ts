@@ -12,6 +12,8 @@ const GIVEN = '#changes=';
 class Desk {
   route = $state<Route>(route(location.href));
   user = $state<string | null>(null);
+  /** The last session ended without a log-out. */
+  hasExpired = $state(false);
   draft = $state<Draft>(EMPTY);
   /** What the changes lead to; nothing while that is being worked out. */
   outcome = $state<Outcome | null>(null);
@@ -24,7 +26,7 @@ class Desk {
   /** The last try came to nothing, and the next may not. */
   canRetry = $state(false);
   /** What was applied last, until the next change. */
-  applied = $state<{ version: string | null; left: string | null; undo: Proposal[] } | null>(null);
+  applied = $state<{ words: string; left: string | null; undo: Proposal[] } | null>(null);
   /** The consoles of other hosts, for when this one is gone. */
   others = $state<AboutConsole['others']>([]);
   menu = $state<{ name: string; kind: Kind; x: number; y: number } | null>(null);
@@ -33,6 +35,13 @@ class Desk {
 
   constructor() {
     addEventListener('popstate', () => (this.route = route(location.href)));
+    // All tabs of a browser share one list of changes, so that none overwrites another's.
+    addEventListener('storage', ({ key, newValue }) => {
+      if (key !== this.#key()) return;
+      this.draft = read(newValue);
+      this.applied = this.outcome = null;
+      void this.consider();
+    });
     const wish = matchMedia('(prefers-color-scheme: dark)');
     const turn = () => this.#turn(localStorage.getItem(THEME) ?? (wish.matches ? 'dark' : 'light'));
     wish.addEventListener('change', turn);
@@ -62,6 +71,7 @@ class Desk {
     this.draft = read(localStorage.getItem(this.#key()));
     const given = this.#handedOver();
     if (this.draft.proposals.length === 0) this.draft = given;
+    else this.draft = { ...this.draft, proposals: add(this.draft.proposals, ...given.proposals) };
     this.#keep();
     api
       .about()
@@ -74,7 +84,8 @@ class Desk {
   /** The session is over. */
   leave(): void {
     cluster.stop();
-    this.user = null;
+    if (this.user) this.hasExpired = true;
+    this.user = this.applied = this.outcome = this.obstacle = null;
     const here = location.pathname + location.search + location.hash;
     if (this.route.page !== 'login') this.go(`/login?next=${encodeURIComponent(here)}`, true);
   }
@@ -82,6 +93,7 @@ class Desk {
   async logOut(): Promise<void> {
     await api.logOut().catch(() => undefined);
     this.leave();
+    this.hasExpired = false;
   }
 
   #key(): string {
@@ -158,6 +170,7 @@ class Desk {
   }
 
   #take(outcome: Outcome | null, error: unknown): void {
+    if (error instanceof ApiError && error.status === 401) return this.leave();
     const refusal = error instanceof ApiError ? error.refusal : {};
     // A host that is busy or away for a moment has not said no: what was seen still counts.
     this.canRetry = error instanceof ApiError && [0, 502, 503, 504].includes(error.status);
@@ -178,7 +191,11 @@ class Desk {
       // What was put to them meanwhile stays.
       const rest = this.draft.proposals.filter((one) => !draft.proposals.includes(one));
       this.#set(rest);
-      this.applied = { version: version ?? null, left: left ?? null, undo: opposite(draft.proposals, made, version) };
+      this.applied = {
+        words: made.changes.map((one) => one.words).join(' · '),
+        left: left ?? null,
+        undo: opposite(draft.proposals, made, version),
+      };
     } catch (error) {
       this.#take(null, error);
       // It would lead to something else now: that is to be looked at.

@@ -1,4 +1,6 @@
 /** Keys that work everywhere. Those of a row are letters on the row that has the focus. */
+import { tick } from 'svelte';
+
 import { desk } from './desk.svelte';
 import { toConsole, toMove, toResource } from './model/route';
 import { selection } from './selection.svelte';
@@ -40,9 +42,8 @@ export function openMenu(row: HTMLElement, at?: { x: number; y: number }): void 
 /** The menu of the row under the pointer, in place of the browser's own. */
 export function menuAtPointer(event: MouseEvent): void {
   const row = (event.target as Element).closest<HTMLElement>('[data-name]');
-  if (!row) return;
-  event.preventDefault();
-  openMenu(row, { x: event.clientX, y: event.clientY });
+  if (row || (event.target as Element).closest('.menu')) event.preventDefault();
+  if (row) openMenu(row, { x: event.clientX, y: event.clientY });
 }
 
 /** The menu of a row below the button that was pressed. */
@@ -52,6 +53,12 @@ export function menuBelow(event: MouseEvent): void {
   const box = button.getBoundingClientRect();
   event.stopPropagation();
   if (row) openMenu(row, { x: box.left, y: box.bottom + 2 });
+}
+
+/** Puts the focus on the row of a machine, once the page has drawn it. */
+export async function focusRow(name: string): Promise<void> {
+  await tick();
+  document.querySelector<HTMLElement>(`main [data-name="${CSS.escape(name)}"]`)?.focus();
 }
 
 export function onKey(event: KeyboardEvent): void {

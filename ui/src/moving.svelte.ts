@@ -1,6 +1,7 @@
 /** Machines that are about to be moved: the answer of each host, before anything is decided. */
 import { api, ApiError } from './api';
 import { cluster } from './cluster.svelte';
+import { isLarge } from './model/board';
 import type { NextFailure, Outcome, Place, Proposal, Prospect, SharedPlace } from './model/types';
 
 export interface Answer {
@@ -40,6 +41,11 @@ class Moving {
   /** What was looked at before. */
   back = $state('/');
   #asked = 0;
+  /** The move for which a question is under way. */
+  #asking = 0;
+
+  /** In a large cluster each answer is expensive: only the chosen host is asked for details, and not about the next failure. */
+  isBrief = $derived(!!cluster.view && isLarge(cluster.view));
 
   /** What is in hand, in a word or two. */
   name = $derived(this.names.length > 1 ? `${this.names.length} machines` : (this.names[0] ?? null));
@@ -47,7 +53,7 @@ class Moving {
   /** Where they may go, in the order of the hosts. */
   possible = $derived(
     Object.values(this.answers)
-      .filter(({ place }) => !place.runs_here && place.obstacles.length === 0)
+      .filter(({ place, prospect }) => !place.runs_here && place.obstacles.length === 0 && prospect?.answer !== 'no')
       .map(({ place }) => place.host),
   );
 
@@ -68,11 +74,29 @@ class Moving {
       if (this.#asked === asked) this.error = error instanceof Error ? error.message : String(error);
       return;
     }
-    while (this.#asked === asked) {
-      const host = this.#due();
-      if (!host) return;
-      await this.#ask(host);
-    }
+    await this.#askAll();
+  }
+
+  /** Chooses the host whose answer is wanted first. */
+  point(host: string | null): void {
+    if (host === this.over) return;
+    this.over = host;
+    void this.#askAll();
+  }
+
+  /** Whether a host's answer is complete enough to act on: it says whether the machines would have to be held there. */
+  hasAnswered(host: string): boolean {
+    const answer = this.answers[host];
+    return !!answer && !!(answer.prospect ?? answer.shared?.outcome ?? answer.error);
+  }
+
+  /** Asks for the missing details, one question at a time. */
+  async #askAll(): Promise<void> {
+    const asked = this.#asked;
+    if (this.#asking === asked) return;
+    this.#asking = asked;
+    for (let host = this.#due(); host && this.#asked === asked; host = this.#due()) await this.#ask(host);
+    if (this.#asking === asked) this.#asking = 0;
   }
 
   /** Whom to ask next: whoever points at a host wants to know all of that one first, and what follows counts more than the next failure. */
@@ -82,7 +106,8 @@ class Moving {
       return !!answer && !answer.error && (!(answer.prospect ?? answer.shared?.outcome) || (isWhole && !answer.next));
     };
     const { over, possible } = this;
-    if (over && possible.includes(over) && isDue(over, true)) return over;
+    if (over && possible.includes(over) && isDue(over, !this.isBrief)) return over;
+    if (this.isBrief) return null;
     return possible.find((host) => isDue(host, false)) ?? possible.find((host) => isDue(host, true)) ?? null;
   }
 
@@ -134,7 +159,7 @@ class Moving {
   step(by: 1 | -1): void {
     const all = this.possible;
     const at = this.over ? all.indexOf(this.over) : -1;
-    this.over = all[(at + by + all.length) % all.length] ?? null;
+    this.point(all[(at + by + all.length) % all.length] ?? null);
   }
 
   end(): void {

@@ -38,6 +38,7 @@ const COMBINATIONS: Record<string, string[]> = {
   'Ctrl Alt Del': ['ControlLeft', 'AltLeft', 'Delete'],
   Esc: ['Escape'],
   Tab: ['Tab'],
+  'Shift Tab': ['ShiftLeft', 'Tab'],
   ...Object.fromEntries(FUNCTIONS.map((one) => [`Alt ${one}`, ['AltLeft', one]])),
   ...Object.fromEntries(FUNCTIONS.map((one) => [`Ctrl Alt ${one}`, ['ControlLeft', 'AltLeft', one]])),
 };
@@ -113,7 +114,12 @@ function begin(chosen: Kind): void {
   said.textContent = 'Connecting…';
   show();
   if (kind === 'serial') {
-    terminal = new Terminal({ fontFamily: 'Atkinson Hyperlegible Mono, monospace', fontSize: 14, scrollback: 5000 });
+    terminal = new Terminal({
+      fontFamily: 'Atkinson Hyperlegible Mono, monospace',
+      fontSize: 14,
+      convertEol: true,
+      scrollback: 5000,
+    });
     terminal.loadAddon(fit);
     terminal.open(place);
     fit.fit();
@@ -146,6 +152,17 @@ keys.addEventListener('change', () => {
   keys.value = '';
   screen?.focus();
 });
+// In a closed list an arrow key or a letter would choose at once, and the first choice is Ctrl Alt Del.
+keys.addEventListener('keydown', (event) => {
+  if (!['Tab', 'Enter', 'Escape', ' '].includes(event.key) && !event.altKey) event.preventDefault();
+});
+/** The guest gets every key but this one, so that the keyboard can leave. */
+function leave(event: KeyboardEvent): void {
+  if (event.key !== 'Tab' || !event.shiftKey) return;
+  event.stopPropagation();
+  for (const code of ['ShiftLeft', 'ShiftRight']) screen?.sendKey(0, code, false);
+}
+place.addEventListener('keydown', leave, { capture: true });
 by('serial').addEventListener('click', () => begin('serial'));
 by('screen').addEventListener('click', () => begin('screen'));
 by('type').addEventListener('click', () => {
@@ -157,7 +174,13 @@ dialog.addEventListener('close', () => (text.value = ''));
 addEventListener('resize', () => terminal && fit.fit());
 by('full').hidden = window.top === window;
 // As the other pages have it; a module of both would be one more file to load.
-const theme = localStorage.getItem('hafen-theme');
-document.documentElement.dataset['theme'] =
-  theme ?? (matchMedia('(prefers-color-scheme: dark)').matches ? 'dark' : 'light');
+const wish = matchMedia('(prefers-color-scheme: dark)');
+function turnTheme(): void {
+  document.documentElement.dataset['theme'] = localStorage.getItem('hafen-theme') ?? (wish.matches ? 'dark' : 'light');
+}
+wish.addEventListener('change', turnTheme);
+addEventListener('storage', turnTheme);
+turnTheme();
+// The terminal measures its font once: with a fallback font, the last columns would be cut off.
+await document.fonts.load('14px "Atkinson Hyperlegible Mono"').catch(() => undefined);
 begin(kind);

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 
-import { columns, filtered, isLarge, onNoHost } from './board';
+import { columns, filtered, headline, isLarge, onNoHost } from './board';
 import { isDown, machineState } from './marks';
-import { bringUpToDate, isKnown } from './picture';
+import { bringUpToDate, isKnown, situation } from './picture';
 import type { Host, Machine, View } from './types';
 
 const host = (id: number, state = 'online'): Host => ({
@@ -99,4 +99,30 @@ test('instances of a clone have its name', () => {
   const resources = { 'ping:0': {} } as unknown as View['resources'];
   const known = (word: string) => isKnown({ ...view({ wiki: machine([]) }), resources }, word);
   expect(['wiki', 'host1', 'ping', 'ping:0', 'pong'].map(known)).toEqual([true, true, true, true, false]);
+});
+
+test('a machine that restarts keeps its place', () => {
+  const all = view({ wiki: machine(['host1']) });
+  const listed = () => [columns(all, [])[0]?.rows.map((row) => row.shown.word), onNoHost(all).length];
+  bringUpToDate(all, { machines: { wiki: machine([], { condition: 'busy', state: 'restarting' }) } });
+  expect(listed()).toEqual([['restarts'], 0]);
+  const stopped = machine([], { condition: 'wrong', state: 'stopped' });
+  bringUpToDate(all, { machines: { wiki: stopped }, about: { ...all.about, waiting_for: 'a plan' } });
+  expect(listed()).toEqual([['down'], 0]);
+  bringUpToDate(all, { about: { ...all.about, waiting_for: null } });
+  expect(listed()).toEqual([[], 1]);
+});
+
+test('a preview is out of date after a move, but not after new load figures', () => {
+  const before = situation(view({ wiki: machine(['host1']) }));
+  expect(situation(view({ wiki: machine(['host1'], { cpu_percent: 90 }) }))).toBe(before);
+  expect(situation(view({ wiki: machine(['host10']) }))).not.toBe(before);
+});
+
+test('the headline counts machines that are stopped on purpose', () => {
+  const old = machine([], { condition: 'idle' });
+  expect(headline(view({ old }))).toBe('All machines are stopped');
+  const two = view({ old, wiki: machine(['host1']) });
+  two.about.headline = 'The machine runs';
+  expect(headline(two)).toBe('1 machine runs, 1 is stopped');
 });

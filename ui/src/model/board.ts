@@ -50,6 +50,12 @@ function moves(tray: readonly Proposal[]): Map<string, string> {
   return new Map(all);
 }
 
+/** The hosts under which a machine is listed. Between a stop and the next start it keeps its place. */
+function listedOn(view: View, { hosts, ranOn, condition, state }: Machine): string[] {
+  const isUnderWay = condition === 'busy' || (!!view.about.waiting_for && state !== 'unknown');
+  return ranOn && isUnderWay ? ranOn.filter((host) => host in view.hosts) : hosts;
+}
+
 /** All machines, with where changes that are not applied yet would move them. */
 export function rows(view: View, tray: readonly Proposal[]): Row[] {
   const lost = lostHosts(view);
@@ -57,7 +63,7 @@ export function rows(view: View, tray: readonly Proposal[]): Row[] {
   return Object.entries(view.machines).map(([name, machine]) => ({
     name,
     machine,
-    shown: machineState(machine, lost),
+    shown: machineState(machine, lost, !!view.about.waiting_for),
     planned: planned.get(name) ?? null,
   }));
 }
@@ -70,12 +76,18 @@ export function columns(view: View, tray: readonly Proposal[]): Column[] {
   for (const [name, host] of hosts) {
     const isLost = lost.has(name);
     const plain = { rows: [], coming: [], givenMib: 0, totalMib: host.memory_mib ?? largest, freeMib: null };
-    found.set(name, { name, host, shown: hostState(host), isLost, ...plain });
+    found.set(name, {
+      name,
+      host,
+      shown: isLost && !view.about.quorate ? { mark: 'unknown', word: 'not seen from here' } : hostState(host),
+      isLost,
+      ...plain,
+    });
   }
   for (const row of rows(view, tray)) {
     const { name, machine } = row;
     const mib = machine.memory_mib ?? 0;
-    for (const host of machine.hosts) {
+    for (const host of listedOn(view, machine)) {
       const column = found.get(host);
       column?.rows.push(row);
       if (column) column.givenMib += mib;
@@ -98,8 +110,20 @@ export function columns(view: View, tray: readonly Proposal[]): Column[] {
 /** Machines that are on no host: stopped on purpose, or never started. */
 export function onNoHost(view: View): Row[] {
   return rows(view, [])
-    .filter(({ machine }) => machine.hosts.length === 0)
+    .filter(({ machine }) => listedOn(view, machine).length === 0)
     .sort(order);
+}
+
+/** The headline of the board. The server's counts only the machines that are meant to run. */
+export function headline({ about, machines, resources }: View): string {
+  const stopped = Object.values(machines).filter(({ condition }) => condition === 'idle').length;
+  const down = Object.values(resources).filter(
+    ({ kind, condition }) => kind === 'primitive' && condition === 'wrong',
+  ).length;
+  const others = down && about.quorate ? `; ${down} other ${down === 1 ? 'resource is' : 'resources are'} down` : '';
+  if (!about.headline) return (stopped ? 'All machines are stopped' : 'There are no virtual machines yet') + others;
+  if (!stopped || !about.quorate) return about.headline + others;
+  return `${about.headline.replace(/^All /, '').replace(/^The /, '1 ')}, ${stopped} ${stopped === 1 ? 'is' : 'are'} stopped${others}`;
 }
 
 /** Columns of rows are for small clusters; more are shown as tiles with dots. */

@@ -1,5 +1,6 @@
 /** What can be found or done by typing. */
-import { toFence, toHost, toMove, toResource } from './route';
+import { menu, type Kind } from './menu';
+import { toFence, toHost, toResource } from './route';
 import type { Proposal, View } from './types';
 
 export interface Found {
@@ -12,6 +13,33 @@ export interface Found {
 }
 
 const SHOWN_MAXIMUM = 9;
+
+/** What the menu of a row allows now. */
+function commands(view: View, kind: Kind, name: string): Found[] {
+  const allowed = menu(view, kind, name)
+    .flat()
+    .filter(({ why }) => !why);
+  return allowed.map(({ label, href = '/changes', proposal }) => ({
+    label: `${name}: ${label}`,
+    hint: 'do',
+    href,
+    ...(proposal && { proposal }),
+  }));
+}
+
+/** `move wiki to host3`, typed in full. */
+function typedMove(view: View, text: string): Found[] {
+  const [, resource = '', host = ''] = /^(?:move|migrate) +(\S+) +(?:to +)?(\S+)$/i.exec(text.trim()) ?? [];
+  if (!(host in view.hosts) || !(resource in view.machines || resource in view.resources)) return [];
+  return [
+    {
+      label: `Move ${resource} to ${host}…`,
+      hint: 'do',
+      href: '/changes',
+      proposal: { change: 'move', resource, host },
+    },
+  ];
+}
 
 function all(view: View): Found[] {
   const asked = view.problems.flatMap((problem) => problem.asks_about ?? []);
@@ -26,17 +54,10 @@ function all(view: View): Found[] {
     })),
     ...hosts.map((name) => ({ label: name, hint: 'host', href: toHost(name) })),
     ...Object.keys(view.resources).map((name) => ({ label: name, hint: 'resource', href: toResource(name) })),
-    ...machines.map(([name]) => ({ label: `Move ${name}…`, hint: 'do', href: toMove(name) })),
-    ...machines.map(([resource, machine]): Found => {
-      const change = machine.condition === 'idle' ? 'start' : 'stop';
-      const label = `${change === 'start' ? 'Start' : 'Stop'} ${resource}…`;
-      return { label, hint: 'do', href: '/changes', proposal: { change, resource } };
-    }),
-    ...Object.entries(view.hosts).map(([host, { state }]): Found => {
-      const change = state === 'online' ? 'standby' : 'online';
-      const label = change === 'standby' ? `Standby ${host}…` : `Online ${host}…`;
-      return { label, hint: 'do', href: '/changes', proposal: { change, host } };
-    }),
+    ...machines.flatMap(([name]) => commands(view, 'machine', name)),
+    ...hosts.flatMap((name) => commands(view, 'host', name)),
+    ...Object.keys(view.resources).flatMap((name) => commands(view, 'resource', name)),
+    { label: 'Undo a change', hint: 'history', href: '/history' },
     { label: 'Your changes', hint: 'page', href: '/changes' },
     { label: 'What happened last night?', hint: 'history', href: '/history' },
   ];
@@ -44,10 +65,17 @@ function all(view: View): Found[] {
 
 /** All words must occur; what begins with the first one comes first. */
 export function find(view: View, text: string): Found[] {
-  const words = text.toLowerCase().split(/\s+/).filter(Boolean);
+  const words = text
+    .toLowerCase()
+    .replace(/^migrate /, 'move ')
+    .split(/\s+/)
+    .filter(Boolean);
   const told = (one: Found) => `${one.label} ${one.hint}`.toLowerCase();
-  const found = all(view).filter((one) => words.every((word) => told(one).includes(word)));
+  // Whoever types `start` does not mean Restart, nor `manage` Unmanage.
+  const has = (one: Found, word: string) =>
+    told(one).includes(one.proposal && ['start', 'manage'].includes(word) ? ` ${word}` : word);
+  const found = all(view).filter((one) => words.every((word) => has(one, word)));
   const first = words[0];
   const rank = (one: Found) => (first && one.label.toLowerCase().startsWith(first) ? 0 : 1);
-  return found.sort((one, other) => rank(one) - rank(other)).slice(0, SHOWN_MAXIMUM);
+  return [...typedMove(view, text), ...found.sort((one, other) => rank(one) - rank(other))].slice(0, SHOWN_MAXIMUM);
 }

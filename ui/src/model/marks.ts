@@ -30,8 +30,8 @@ const DOING: Record<string, string> = {
   restarting: 'restarts',
 };
 
-/** How a machine is. `lost`: the hosts that are gone. */
-export function machineState(machine: Machine, lost: ReadonlySet<string>): Shown {
+/** How a machine is. `lost`: the hosts that are gone. `isAtWork`: the cluster has not finished its plan. */
+export function machineState(machine: Machine, lost: ReadonlySet<string>, isAtWork = false): Shown {
   const { condition, state, hosts, next_host: next } = machine;
   if (next) return { mark: 'wait', word: `down, will start on ${next}` };
   if (state === 'unknown') return { mark: 'unknown', word: 'not known' };
@@ -42,6 +42,7 @@ export function machineState(machine: Machine, lost: ReadonlySet<string>): Shown
       mark: markOf(condition),
       word: condition === 'warn' ? (machine.state === 'running' ? 'runs, look at it' : machine.state) : '',
     };
+  if (hosts.length === 0 && isAtWork) return { mark: 'wait', word: 'down' };
   if (hosts.length === 0 || hosts.every((host) => lost.has(host))) return { mark: 'bad', word: 'down, will not start' };
   return { mark: 'bad', word: state === 'running' ? 'failed' : state };
 }

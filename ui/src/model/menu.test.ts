@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 
+import { find } from './find';
 import { menu, type Item } from './menu';
 import type { View } from './types';
 
@@ -33,4 +34,13 @@ test('what cannot be done stays in its place, with the reason', () => {
   expect(item('host', 'host1', 'Standby…')?.href).toBe('/changes');
   expect(item('host', 'host2', 'Standby…')?.why).toBe('it is in standby');
   expect(item('host', 'host3', 'Is it off?')?.href).toBe('/tasks/fence/host3');
+});
+
+test('what a menu offers can be typed', () => {
+  const first = (text: string) => find({ ...view, problems: [] }, text)[0];
+  expect(first('restart wiki')?.proposal).toEqual({ change: 'restart', resource: 'wiki' });
+  expect(first('start wiki')).toBeUndefined();
+  expect(first('fence host1')?.href).toBe('/tasks/fence/host1');
+  expect(first('migrate wiki')?.href).toBe('/?move=wiki');
+  expect(first('move wiki to host2')?.proposal).toEqual({ change: 'move', resource: 'wiki', host: 'host2' });
 });

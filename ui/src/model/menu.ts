@@ -1,4 +1,5 @@
 /** All that can be done with a machine, another resource or a host. What is not allowed now stays in its place, with the reason. */
+import { cloneOf } from './resources';
 import { toConsole, toFence, toHost, toMove, toResource } from './route';
 import type { Proposal, View } from './types';
 
@@ -38,6 +39,8 @@ function ofResource(view: View, resource: string): Item[][] {
   const isOff = found?.condition === 'idle';
   const off = isOff && 'it is stopped';
   const down = found?.hosts.length === 0 && 'it does not run';
+  const clone = cloneOf(view, resource);
+  const shared = clone && `only for all instances: ${clone}`;
   const console = unless(off || down, { label: 'Console', key: 'C', href: toConsole(resource) });
   return [
     [
@@ -46,14 +49,17 @@ function ofResource(view: View, resource: string): Item[][] {
       unless(off || isBound(view, resource), { label: 'Move…', key: 'M', href: toMove(resource) }),
     ],
     [
-      unless(!isOff && 'it is meant to run', { label: 'Start', proposal: { change: 'start', resource } }),
-      unless(off || down, { label: 'Restart…', proposal: { change: 'restart', resource } }),
-      unless(off, { label: 'Stop…', proposal: { change: 'stop', resource } }),
+      unless(shared || (!isOff && 'it is meant to run'), { label: 'Start', proposal: { change: 'start', resource } }),
+      unless(shared || off || down, { label: 'Restart…', proposal: { change: 'restart', resource } }),
+      unless(shared || off, { label: 'Stop…', proposal: { change: 'stop', resource } }),
       { label: 'Clean up its failures…', proposal: { change: 'clean-up', resource } },
     ],
     [
-      { label: 'Leave it alone (unmanage)…', proposal: { change: 'unmanage', resource } },
-      { label: 'Manage it again', proposal: { change: 'manage', resource } },
+      unless(shared, { label: 'Leave it alone (unmanage)…', proposal: { change: 'unmanage', resource } }),
+      unless(shared || (found?.condition === 'good' && 'it is managed'), {
+        label: 'Manage it again',
+        proposal: { change: 'manage', resource },
+      }),
     ],
   ];
 }
@@ -67,7 +73,10 @@ function ofHost(view: View, host: string): Item[][] {
   return [
     [{ label: 'What is known of it', href: toHost(host) }],
     [
-      unless(state === 'online' && 'it carries resources', { label: 'Online', proposal: { change: 'online', host } }),
+      unless(state === 'online' && 'it carries resources', {
+        label: state === 'maintenance' ? 'End maintenance' : 'Online',
+        proposal: { change: 'online', host },
+      }),
       unless(state === 'standby' && 'it is in standby', {
         label: 'Standby…',
         proposal: { change: 'standby', host },

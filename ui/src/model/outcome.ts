@@ -2,7 +2,7 @@
 import { names } from './format';
 import type { Line, Outcome } from './types';
 
-function subjects(outcome: Outcome, ...kinds: Line['kind'][]): string[] {
+export function subjects(outcome: Outcome, ...kinds: Line['kind'][]): string[] {
   const found = outcome.lines.filter((line) => kinds.includes(line.kind)).map((line) => line.subject);
   return [...new Set(found)];
 }
@@ -14,7 +14,10 @@ export function interrupted(outcome: Outcome): string[] {
 
 /** Whether it can be applied without a closer look. */
 export function isSafe(outcome: Outcome): boolean {
-  return !outcome.interrupts && !outcome.lines.some(({ kind }) => ['nowhere', 'stays', 'unprotected'].includes(kind));
+  return (
+    !outcome.interrupts &&
+    !outcome.lines.some(({ kind }) => ['nowhere', 'stays', 'unprotected', 'warning'].includes(kind))
+  );
 }
 
 /** The answer before all else: who cannot leave a host or would not run, then what is interrupted. */
@@ -28,6 +31,7 @@ export function summary(outcome: Outcome): string {
   if (count) told.push(count === 1 ? 'One that runs is interrupted.' : `${count} that run are interrupted.`);
   else if (outcome.interrupts) told.push('This interrupts what runs.');
   else if (!told.length) told.push('Nothing that runs is interrupted.');
+  if (outcome.lines.some(({ kind }) => kind === 'warning')) told.push('There is a warning.');
   return told.join(' ');
 }
 

@@ -17,4 +17,5 @@ test('what is repeated is told once', () => {
     [5, 2],
     [4, 2],
   ]);
+  expect(folded([event(600_000, 'fails'), event(1, 'fails')], 9)).toHaveLength(2);
 });

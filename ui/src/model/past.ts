@@ -7,13 +7,16 @@ export interface Told {
   times: number;
 }
 
-/** The newest of what was told with the same words. */
+/** The same text counts as a repetition within this time. */
+const REPEATED_MS = 60_000;
+
+/** The newest events. Repeated attempts are told once; what was done to a resource is told each time. */
 export function folded(past: readonly Past[], most: number): Told[] {
-  const told = new Map<string, Told>();
+  const told: (Told & { firstMs: number })[] = [];
   for (const event of past) {
-    const known = told.get(event.text);
-    if (known) known.times += 1;
-    else told.set(event.text, { event, times: 1 });
+    const known = told.find((one) => one.event.text === event.text && one.firstMs - event.wall_ms <= REPEATED_MS);
+    if (known && event.kind !== 'result') Object.assign(known, { times: known.times + 1, firstMs: event.wall_ms });
+    else told.push({ event, times: 1, firstMs: event.wall_ms });
   }
-  return [...told.values()].slice(0, most);
+  return told.slice(0, most);
 }

@@ -1,5 +1,5 @@
 /** The picture of the cluster, brought up to date by what differs. */
-import type { View } from './types';
+import type { Machine, View } from './types';
 
 const BY_NAME = ['hosts', 'machines', 'resources'] as const;
 
@@ -17,9 +17,20 @@ export function bringUpToDate(view: View, difference: Difference): void {
     const entries = target[part] as Record<string, unknown>;
     for (const [name, entry] of Object.entries(value as Record<string, unknown>)) {
       if (entry === null) Reflect.deleteProperty(entries, name);
-      else entries[name] = entry;
+      else entries[name] = part === 'machines' ? withLastHost(entry as Machine, view.machines[name]) : entry;
     }
   }
+}
+
+function withLastHost(machine: Machine, before: Machine | undefined): Machine {
+  const ranOn = before?.hosts.length ? before.hosts : before?.ranOn;
+  return ranOn && machine.hosts.length === 0 && machine.condition !== 'idle' ? { ...machine, ranOn } : machine;
+}
+
+/** Changes whenever a preview may be out of date. Load figures are not part of it. */
+export function situation({ about, hosts, machines, resources }: View): string {
+  const places = [...Object.values(machines), ...Object.values(resources)].map((one) => [one.condition, one.hosts]);
+  return JSON.stringify([about.version, about.quorate, Object.values(hosts).map((host) => host.state), places]);
 }
 
 /** Whether a word names something in the cluster. Instances of clones have a number behind their name: `ping:0`. */

@@ -33,5 +33,5 @@ test('a long cause is cut at its first pause', () => {
   const long = `The fence device failed (off of host2: ${'x'.repeat(90)}). Mend it`;
   const { cause, rest } = inSentences(problem({ cause: long }));
   expect(cause).toBe('The fence device failed');
-  expect(rest[0]).toMatch(/^\(off of host2: x+\)\. Mend it\.$/);
+  expect(rest).toEqual([`off of host2: ${'x'.repeat(90)}.`, 'Mend it.']);
 });

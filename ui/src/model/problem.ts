@@ -11,12 +11,15 @@ function ended(text: string): string {
 
 export function inSentences(problem: Problem): { cause: string; rest: string[] } {
   const { cause, why, holds_up: held } = problem;
-  const pause = cause.length > CAUSE_MAXIMUM ? /[.(:;] ?/.exec(cause) : null;
-  const head = pause ? cause.slice(0, pause.index).trimEnd() : cause;
-  const tail = pause ? cause.slice(pause.index).replace(/^[.:;] */, '') : '';
+  // A long remark in brackets becomes a sentence of its own.
+  const remark = cause.length > CAUSE_MAXIMUM ? / \(([^()]{40,})\)/.exec(cause) : null;
+  const text = remark ? cause.replace(remark[0], '') : cause;
+  const pause = cause.length > CAUSE_MAXIMUM ? /[.:;] /.exec(text) : null;
+  const head = pause ? text.slice(0, pause.index) : text;
+  const tail = pause ? text.slice(pause.index + 2) : '';
   // Commands are for a terminal; where there is a button or a page for it, that is enough.
   const hasStep = problem.proposal || problem.acknowledges || problem.asks_about;
   const down = held.length ? `Down because of it: ${names(held)}` : '';
-  const rest = [tail, why, down, hasStep ? '' : problem.fix];
+  const rest = [remark?.[1] ?? '', tail, why, down, hasStep ? '' : problem.fix];
   return { cause: head, rest: rest.filter(Boolean).map(ended) };
 }

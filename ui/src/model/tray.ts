@@ -8,6 +8,26 @@ export function subject(proposal: Proposal): string {
   return 'id' in proposal ? proposal.id : proposal.version;
 }
 
+/** A change in words, for when the server gives none: it refuses the changes, or has not answered yet. */
+export function words(proposal: Proposal): string {
+  const verbs: Record<Proposal['change'], string> = {
+    move: 'Move',
+    clear: 'Remove the move constraints of',
+    start: 'Start',
+    stop: 'Stop',
+    restart: 'Restart',
+    manage: 'Manage',
+    unmanage: 'Unmanage',
+    'clean-up': 'Clean up the failures of',
+    online: 'Bring online',
+    standby: 'Standby for',
+    maintenance: 'Maintenance mode for',
+    remove: 'Remove',
+    undo: 'Undo the change to',
+  };
+  return `${verbs[proposal.change]} ${subject(proposal)}${proposal.change === 'move' ? ` to ${proposal.host}` : ''}`;
+}
+
 /** Two changes of one kind about the same thing do not go together: the later one counts. */
 const KINDS: readonly (readonly Proposal['change'][])[] = [
   ['start', 'stop', 'restart'],

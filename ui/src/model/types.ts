@@ -3,9 +3,10 @@ import type { components } from '../schema';
 
 type Schemas = components['schemas'];
 
-export type View = Schemas['View'];
+export type View = Omit<Schemas['View'], 'machines'> & { machines: Record<string, Machine> };
 export type Host = Schemas['HostView'];
-export type Machine = Schemas['MachineView'];
+/** `ranOn` is added by the page: where it last saw a machine that is on no host now. */
+export type Machine = Schemas['MachineView'] & { ranOn?: string[] };
 export type Resource = Schemas['ResourceView'];
 export type Condition = Schemas['State'];
 export type Past = Schemas['PastView'];

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { answer, answerTogether, nextFailure, others, outlook, way } from './verdict';
+import { answer, answerTogether, doubtOf, nextFailure, others, outlook, way } from './verdict';
 import type { Prospect } from './types';
 
 const prospect = (more: Partial<Prospect>): Prospect => ({ answer: 'live', why: [], leaves: [], others: [], ...more });
@@ -43,6 +43,6 @@ test('the next failure is compared with that of now', () => {
   expect(nextFailure({ now: [], then: of('host1', 'build') })).toMatchObject({ isWorse: true });
   expect(nextFailure({ now: of('host1', 'build'), then: [] }).text).toContain('Better than now');
   expect(nextFailure({ now: of('host1', 'build'), then: of('host1', 'build') }).text).toContain('As now');
-  expect(nextFailure({ now: [], then: [] }, false).text).toContain('missing already');
+  expect(nextFailure({ now: [], then: [] }, doubtOf(null)).text).toContain('missing already');
   expect(outlook({ now: of('host1', 'build'), then: [] })).toBe('If host1 fails, build would not start again.');
 });

@@ -1,6 +1,7 @@
 /** The answer of a host to a machine that may come. */
+import { lostHosts } from './board';
 import { duration, memory, names } from './format';
-import type { Line, Machine, NextFailure, Prospect, SharedPlace } from './types';
+import type { Line, Machine, NextFailure, Prospect, SharedPlace, View } from './types';
 
 /** The answer in a few words. */
 export function answer(prospect: Prospect, machine: Machine | undefined): string {
@@ -59,39 +60,53 @@ export function others(lines: readonly Line[]): string {
   return told.length ? names(told, 4) : 'nothing else moves';
 }
 
-/** What the loss of any one host would mean, compared with now. */
+/** Why room on the other hosts is no promise of recovery; empty where it is one. The forecast assumes quorum and working fencing. */
+export function doubtOf(view: View | null, lines: readonly Line[] = []): string {
+  if (lines.some(({ kind }) => kind === 'unprotected' || kind === 'left-alone'))
+    return 'Recovery is not assured after this change.';
+  if (!view || lostHosts(view).size) return 'As now: another host is missing already.';
+  const isWeak = view.problems.some(({ kind }) => ['not-protected', 'weakness', 'warning'].includes(kind));
+  return isWeak ? 'There is room elsewhere, but see the warnings on the board.' : '';
+}
+
+/** What the loss of any one host would mean, compared with now. `stopped`: what the changes stop for good. */
 export function nextFailure(
   next: NextFailure,
-  isWhole = true,
+  doubt = '',
   stopped: readonly string[] = [],
 ): { text: string; isWorse: boolean } {
   const key = (all: NextFailure['now']) =>
     new Set(all.flatMap((one) => one.resources.map((id) => `${one.host} ${id}`)));
   const [now, then] = [key(next.now), key(next.then)];
-  const isFresh = (host: string, id: string) => !now.has(`${host} ${id}`) && !stopped.includes(id);
+  const isFresh = (host: string, id: string) => !now.has(`${host} ${id}`);
   const fresh = next.then.find((one) => one.resources.some((id) => isFresh(one.host, id)));
   if (fresh) {
     const lost = fresh.resources.filter((id) => isFresh(fresh.host, id));
-    return { text: `If ${fresh.host} fails then, ${names(lost, 3)} would not start again.`, isWorse: true };
+    return {
+      text: `If ${fresh.host} fails then, ${names([...new Set(lost)], 3)} would not start again.`,
+      isWorse: true,
+    };
   }
-  const gone = [...now].filter((one) => !then.has(one)).map((one) => one.split(' ')[1] ?? '');
+  const gone = [...now]
+    .filter((one) => !then.has(one))
+    .map((one) => one.split(' ')[1] ?? '')
+    .filter((id) => !stopped.includes(id));
   if (gone.length)
     return { text: `Better than now: ${names([...new Set(gone)], 3)} would start again, too.`, isWorse: false };
   const first = next.then[0];
   if (first)
     return {
-      text: `As now: if ${first.host} fails, ${names(first.resources, 3)} does not start again.`,
+      text: `As now: if ${first.host} fails, ${names([...new Set(first.resources)], 3)} would not start again.`,
       isWorse: false,
     };
-  const text = isWhole ? 'Any one host may then fail, as now.' : 'As now: another host is missing already.';
-  return { text, isWorse: false };
+  return { text: doubt || 'Any one host may then fail, as now.', isWorse: false };
 }
 
 /** What the next failure would mean while all is well; of the first host alone where several would leave something down. */
 export function outlook(next: NextFailure): string {
   const first = next.now[0];
   if (!first) return 'Any one host may fail: all of them would start again elsewhere.';
-  return `If ${first.host} fails, ${names(first.resources, 3)} would not start again.`;
+  return `If ${first.host} fails, ${names([...new Set(first.resources)], 3)} would not start again.`;
 }
 
 /** The memory that is left afterwards. */

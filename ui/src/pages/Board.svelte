@@ -4,11 +4,12 @@
   import { api } from '../api';
   import { cluster } from '../cluster.svelte';
   import { desk } from '../desk.svelte';
-  import { columns, isLarge, onNoHost } from '../model/board';
+  import { focusRow } from '../keys';
+  import { columns, headline, isLarge, onNoHost } from '../model/board';
   import { clock } from '../model/format';
   import { isDown } from '../model/marks';
   import { folded } from '../model/past';
-  import { route, toBoard, toResource, type Look } from '../model/route';
+  import { route, toBoard, toMove, toResource, type Look } from '../model/route';
   import type { Problem, View } from '../model/types';
   import { outlook } from '../model/verdict';
   import { moving } from '../moving.svelte';
@@ -55,9 +56,12 @@
   /** What the address says: typing in a filter asks for no other machines. */
   const asked = $derived(move?.join() ?? '');
   $effect(() => {
-    if (asked) untrack(() => void moving.begin(asked.split(',')));
-    return () => moving.end();
+    const names = asked && asked.split(',');
+    untrack(() => (names ? void moving.begin(names) : moving.end()));
+    // Enter takes the chosen host, so the focus must not stay on a link.
+    if (names) document.querySelector('main')?.focus({ preventScroll: true });
   });
+  $effect(() => () => moving.end());
   $effect(() => {
     if (!move || look.isList) moving.back = toBoard(look);
   });
@@ -70,7 +74,10 @@
 
   function take(host: string | null): void {
     const proposals = host !== null && moving.possible.includes(host) ? moving.proposals(host) : [];
+    const [first] = moving.names;
+    press = null;
     moving.end();
+    if (move && first) void focusRow(first);
     if (move) desk.go(moving.back);
     if (proposals.length === 0) return;
     selection.clear();
@@ -102,8 +109,9 @@
       void moving.begin(selection.with(press.name), true);
     }
     if (!moving.isDragged) return;
+    const host = hostAt(event);
     if (hand) hand.style.transform = `translate(${event.clientX + 12}px, ${event.clientY + 12}px)`;
-    moving.over = hostAt(event) ?? moving.over;
+    moving.point(host ?? moving.over);
   }
 
   function onUp(event: PointerEvent): void {
@@ -115,8 +123,16 @@
     const host = hostAt(event);
     setTimeout(() => {
       removeEventListener('click', stop, { capture: true });
-      take(host);
+      drop(host);
     });
+  }
+
+  /** A drop on a host that refuses, or has not answered yet, leaves the answers open to be read. */
+  function drop(host: string | null): void {
+    const isHome = moving.names.every((name) => host && view.machines[name]?.hosts.includes(host));
+    if (!host || isHome || (moving.hasAnswered(host) && moving.possible.includes(host))) return take(host);
+    moving.isDragged = false;
+    desk.go(toMove(...moving.names));
   }
 
   /** Space selects a row; with Shift, all from the last one to it. */
@@ -145,9 +161,9 @@
 <svelte:window onpointerdown={onDown} onpointermove={onMove} onpointerup={onUp} onkeydown={onKey} />
 
 <div class="answer-head">
-  <h1>{about.headline ?? 'There are no virtual machines yet'}</h1>
+  <h1>{headline(view)}</h1>
   {#if about.outlook ?? calm}<p>{about.outlook ?? calm}</p>{/if}
-  {#if !moving.name}
+  {#if !move}
     <nav class="looks" aria-label="How the board is shown">
       <a href={toBoard({ ...look, isList: false })} aria-current={look.isList ? undefined : 'true'}>Hosts</a>
       <a href={toBoard({ ...look, isList: true })} aria-current={look.isList ? 'true' : undefined}>List</a>
@@ -158,17 +174,23 @@
 
 {#if look.isList && !moving.name}
   <List {view} {look} {change} />
-{:else if isLarge(view) && !moving.name}
-  <Dots columns={hosts} {none} {look} {change} />
+{:else if isLarge(view)}
+  <Dots columns={hosts} {none} {look} {change} {take} />
 {:else}
   <div class={['hosts', { moving: moving.name, dragged: moving.isDragged }]}>
     {#each hosts as column (column.name)}<HostColumn {column} {take} />{/each}
     {#if none.length && !moving.name}
-      <section class="host" aria-label="On no host">
-        <header><h2>On no host</h2></header>
+      <section class="host" aria-labelledby="no-host">
+        <header><h2 id="no-host">{about.quorate ? 'On no host' : 'On no host that is seen'}</h2></header>
         <ul>
           {#each none as row (row.name)}
-            <li class="vm" data-name={row.name} data-kind="machine">
+            <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
+            <li
+              class={['vm', { down: isDown(row.shown), chosen: selection.names.has(row.name) }]}
+              data-name={row.name}
+              data-kind="machine"
+              tabindex="0"
+            >
               <Mark mark={row.shown.mark} label={row.shown.word} />
               <a href={toResource(row.name)} draggable="false">{row.name}</a>
               <span class={[{ red: isDown(row.shown) }]}>{row.shown.word}</span>
@@ -191,7 +213,11 @@
     {#each folded(view.past, PAST_SHOWN) as { event, times } (event.number)}
       <li>
         <time datetime={new Date(event.wall_ms).toISOString()}>{clock(event.wall_ms, cluster.now)}</time>
-        <span>{cluster.told(event.text)}{times > 1 ? `, ${times} times` : ''}</span>
+        <span>
+          {cluster.told(event.text)}{event.version && event.cause ? ` (${event.cause})` : ''}{times > 1
+            ? `, ${times} times`
+            : ''}
+        </span>
       </li>
     {/each}
   </ol>

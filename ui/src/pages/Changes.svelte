@@ -4,12 +4,13 @@
   import { api } from '../api';
   import { cluster } from '../cluster.svelte';
   import { desk } from '../desk.svelte';
-  import { lostHosts } from '../model/board';
   import { names } from '../model/format';
   import type { Mark as Kind } from '../model/marks';
-  import { interrupted as found, place, summary } from '../model/outcome';
-  import type { Conflict, Line, NextFailure } from '../model/types';
-  import { nextFailure } from '../model/verdict';
+  import { interrupted as found, place, subjects, summary } from '../model/outcome';
+  import { words } from '../model/tray';
+  import type { Line, NextFailure } from '../model/types';
+  import { doubtOf, nextFailure } from '../model/verdict';
+  import Dispute from '../parts/Dispute.svelte';
   import Icon from '../parts/Icon.svelte';
   import Mark from '../parts/Mark.svelte';
 
@@ -57,15 +58,16 @@
     return `${proposals.length === 1 ? 'One change' : `${proposals.length} changes`}, not applied yet`;
   });
   const sum = $derived.by(() => {
-    if (desk.applied)
-      return desk.applied.left ?? (desk.applied.version ? `The configuration is now ${desk.applied.version}.` : '');
+    if (desk.applied) return desk.applied.left ?? desk.applied.words;
     if (desk.conflicts.length) return 'Choose one of the two, then apply again.';
     if (proposals.length === 0) return 'Move a machine, or use the menu of a row.';
     if (desk.obstacle) return desk.obstacle;
     if (!outcome) return 'What comes of it is being worked out …';
     return summary(outcome);
   });
-  const isWhole = $derived(!!cluster.view && lostHosts(cluster.view).size === 0);
+  const risk = $derived(
+    next && outcome && nextFailure(next, doubtOf(cluster.view, outcome.lines), subjects(outcome, 'stops', 'nowhere')),
+  );
   const needsNumber = $derived((outcome?.stopped ?? 0) > 1);
   const isReady = $derived(
     !!outcome &&
@@ -73,10 +75,6 @@
       !desk.isApplying &&
       (!needsNumber || Number(stops) === outcome.stopped),
   );
-
-  function keepTheirs(conflict: Conflict): void {
-    desk.withdraw(...proposals.filter((_, at) => conflict.proposals.includes(at)));
-  }
 
   function onKey(event: KeyboardEvent): void {
     if (event.ctrlKey && event.key === 'Enter' && isReady && !desk.dialog) void desk.apply(Number(stops) || undefined);
@@ -91,24 +89,7 @@
 </div>
 
 {#each desk.conflicts as conflict (conflict.id)}
-  <section class="conflict">
-    <div class="head">
-      <h2>{conflict.id}</h2>
-      <span>both of you changed it</span>
-    </div>
-    <div class="sides">
-      <div>
-        <b>Yours</b>
-        <pre class="text">{conflict.ours ?? 'it is removed'}</pre>
-        <button onclick={() => desk.settle(conflict.id)}>Take mine</button>
-      </div>
-      <div>
-        <b>As it is now</b>
-        <pre class="text">{conflict.theirs ?? 'it is removed'}</pre>
-        <button onclick={() => keepTheirs(conflict)}>Leave it so</button>
-      </div>
-    </div>
-  </section>
+  <Dispute {conflict} />
 {/each}
 
 {#if proposals.length}
@@ -125,7 +106,7 @@
               mark={desk.faulty === at ? 'no' : 'plan'}
               label={desk.faulty === at ? 'cannot be made' : 'not applied'}
             />
-            <div class={[{ red: desk.faulty === at }]}>{outcome?.changes[at]?.words ?? JSON.stringify(proposal)}</div>
+            <div class={[{ red: desk.faulty === at }]}>{outcome?.changes[at]?.words ?? words(proposal)}</div>
             <button class="quiet" onclick={() => desk.withdraw(proposal)} aria-label="Take this change out">
               <Icon name="x" />
             </button>
@@ -161,10 +142,8 @@
             {/each}
           {/each}
           <li>
-            <Mark mark={next && nextFailure(next, isWhole, interrupted).isWorse ? 'look' : 'run'} /><span>
-              If a host fails
-            </span>
-            <div>{next ? nextFailure(next, isWhole, interrupted).text : 'is being worked out …'}</div>
+            <Mark mark={risk?.isWorse ? 'look' : 'run'} /><span> If a host fails </span>
+            <div>{risk?.text ?? 'is being worked out …'}</div>
           </li>
         {/if}
       </ul>
@@ -172,7 +151,7 @@
   </div>
   {#if needsNumber}
     <label class="typed">
-      This stops {names(interrupted, 20)}. How many are that?
+      This interrupts {names(interrupted, 20)}: {outcome?.stopped} in all, counting each instance. Type that number.
       <input bind:value={stops} inputmode="numeric" autocomplete="off" />
     </label>
   {/if}
@@ -187,6 +166,8 @@
   {const { undo } = $derived(desk.applied)}
   <div class="buttons">
     {#if undo.length}<button onclick={() => desk.propose(...undo)}>Undo…</button>{/if}
-    <span class="soft">Undo puts the opposite here, with its own outcome. <a href="/">To the board</a></span>
+    <span class="soft">
+      {undo.length ? 'Undo puts the opposite here, with its own outcome.' : ''} <a href="/">To the board</a>
+    </span>
   </div>
 {/if}

@@ -2,6 +2,7 @@
   import { untrack } from 'svelte';
 
   import { api } from '../api';
+  import { cluster } from '../cluster.svelte';
   import { desk } from '../desk.svelte';
   import { names } from '../model/format';
   import { toResource } from '../model/route';
@@ -69,11 +70,14 @@
 
 {#if !host}
   <h1>There is no host {name}</h1>
+{:else if said}
+  <div class="answer-head" role="status"><h1>{cluster.told(said)}</h1></div>
+  <p><a href="/">To the board</a></p>
 {:else}
   <div class="narrow">
     <div class="answer-head">
       <h1>{isGone ? `Is ${name} off?` : `Fence ${name}?`}</h1>
-      <p>{isGone && found?.asks ? 'Nobody but you can tell.' : ''}</p>
+      <p>{isGone && found?.asks ? 'The cluster could not prove it.' : ''}</p>
     </div>
     <div class="danger">
       <Mark mark="bad" label="Danger" />
@@ -115,75 +119,68 @@
         </ul>
       </section>
     </div>
-    {#if said}
-      <div class="confirm" role="status">
-        <h2>{said}</h2>
-        <p><a href="/">To the board</a></p>
-      </div>
-    {:else}
-      <!-- svelte-ignore a11y_no_noninteractive_element_interactions -->
-      <form class="confirm" onsubmit={act} onkeydown={onKey}>
-        {#if hasTurned}
-          <p class="red" role="alert">
-            {name} is {host.state} now. <button type="button" onclick={again}>Look again</button>
+    <!-- svelte-ignore a11y_no_noninteractive_element_interactions -->
+    <form class="confirm" onsubmit={act} onkeydown={onKey}>
+      {#if hasTurned}
+        <p class="red" role="alert">
+          {name} is {host.state} now. <button type="button" onclick={again}>Look again</button>
+        </p>
+      {/if}
+      {#if isGone}
+        <h2>Go and look first{host.location ? `: ${host.location}` : ''}. Pull all plugs if in doubt.</h2>
+        {#if found?.asks === 'proceed-without'}
+          <p>
+            <b>The cluster goes on without its vote.</b> It must stay off until the others have quorum without it; what
+            only {name}
+            was told is given up.
           </p>
         {/if}
-        {#if isGone}
-          <h2>Go and look first{host.location ? `: ${host.location}` : ''}. Pull all plugs if in doubt.</h2>
-          {#if found?.asks === 'proceed-without'}
+        <fieldset>
+          <legend>How do you know?</legend>
+          {#each HOW as [value, text] (value)}
+            <label><input type="radio" bind:group={how} {value} /> {text}</label>
+          {/each}
+        </fieldset>
+      {:else}
+        <fieldset>
+          <legend>And then?</legend>
+          <label><input type="radio" bind:group={staysOff} value={false} /> It is switched on again</label>
+          <label><input type="radio" bind:group={staysOff} value={true} /> It stays off</label>
+        </fieldset>
+      {/if}
+      {#if !isQuorate}
+        <div class="danger">
+          <Mark mark="bad" label="Danger" />
+          <div>
+            <b>
+              {view.about.host} has no quorum: perhaps it is {view.about.host} that is cut off, and {name} is well.
+            </b>
             <p>
-              <b>The cluster goes on without its vote.</b> It must stay off until the others have quorum without it;
-              what only {name}
-              was told is given up.
+              Look there first:
+              {#each desk.others as other (other.host)}<a href={other.url} target="_self">
+                  {other.host}
+                </a>&nbsp;{/each}
             </p>
-          {/if}
-          <fieldset>
-            <legend>How do you know?</legend>
-            {#each HOW as [value, text] (value)}
-              <label><input type="radio" bind:group={how} {value} /> {text}</label>
-            {/each}
-          </fieldset>
-        {:else}
-          <fieldset>
-            <legend>And then?</legend>
-            <label><input type="radio" bind:group={staysOff} value={false} /> It is switched on again</label>
-            <label><input type="radio" bind:group={staysOff} value={true} /> It stays off</label>
-          </fieldset>
-        {/if}
-        {#if !isQuorate}
-          <div class="danger">
-            <Mark mark="bad" label="Danger" />
-            <div>
-              <b>
-                {view.about.host} has no quorum: perhaps it is {view.about.host} that is cut off, and {name} is well.
-              </b>
-              <p>
-                Look there first:
-                {#each desk.others as other (other.host)}<a href={other.url} target="_self">
-                    {other.host}
-                  </a>&nbsp;{/each}
-              </p>
-              <label><input type="checkbox" bind:checked={hasLooked} /> I did: no other host has quorum</label>
-            </div>
+            <label><input type="checkbox" bind:checked={hasLooked} /> I did: no other host has quorum</label>
           </div>
-        {/if}
-        <label class="typed">
-          Type the host's name
-          <input
-            bind:value={typed}
-            autocomplete="off"
-            autocapitalize="none"
-            spellcheck="false"
-            placeholder={isGone ? 'the host that is off' : 'the host to fence'}
-          />
-        </label>
-        {#if error}<p class="red" role="alert">{error}</p>{/if}
-        <div class="buttons">
-          <button class="main" disabled={!isReady}>{isGone ? `${name} is off` : `Fence ${name}`}</button>
-          <a class="button" href="/">{isGone ? 'It runs, or I am not sure' : 'Leave it alone'}</a>
-          <span class="soft">Recorded as the word of {desk.user}.</span>
         </div>
-      </form>
-    {/if}
+      {/if}
+      <label class="typed">
+        Type the host's name
+        <input
+          bind:value={typed}
+          autocomplete="off"
+          autocapitalize="none"
+          spellcheck="false"
+          placeholder={isGone ? 'the host that is off' : 'the host to fence'}
+        />
+      </label>
+      {#if error}<p class="red" role="alert">{error}</p>{/if}
+      <div class="buttons">
+        <button class="main" disabled={!isReady}>{isGone ? `${name} is off` : `Fence ${name}`}</button>
+        <a class="button" href="/">{isGone ? 'It runs, or I am not sure' : 'Leave it alone'}</a>
+        <span class="soft">Recorded as the word of {desk.user}.</span>
+      </div>
+    </form>
   </div>
 {/if}

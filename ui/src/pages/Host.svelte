@@ -5,6 +5,7 @@
   import { duration, memory } from '../model/format';
   import { markOf } from '../model/marks';
   import { menu } from '../model/menu';
+  import { resourcesOn } from '../model/resources';
   import { toHost, toResource } from '../model/route';
   import type { View } from '../model/types';
   import Evidence from '../parts/Evidence.svelte';
@@ -14,9 +15,7 @@
   let { view, name }: { view: View; name: string } = $props();
   const column = $derived(columns(view, []).find((one) => one.name === name));
   const host = $derived(column?.host);
-  const others = $derived(
-    Object.entries(view.resources).filter(([, one]) => one.kind === 'primitive' && one.hosts.includes(name)),
-  );
+  const others = $derived(resourcesOn(view, name));
   const past = $derived(view.past.filter((event) => event.about_host === name));
   /** What can be done here and now, but to come here. */
   const items = $derived(
@@ -29,7 +28,9 @@
 {#if column && host}
   <div class="answer-head bare">
     <h1>
-      {#if column.isLost}<Mark mark="bad" label="lost" />{/if}{name} is {column.shown.word}
+      {#if column.isLost}<Mark mark="bad" label="lost" />{/if}{name} is {['standby', 'maintenance'].includes(host.state)
+        ? 'in '
+        : ''}{column.shown.word}
     </h1>
     <p>{cluster.told(host.reason)}</p>
     <div class="actions">
@@ -47,21 +48,24 @@
       <section>
         <div class="head">
           <h2>What runs there</h2>
-          <span>{column.rows.length} machines, {memory(column.givenMib)}</span>
+          <span>
+            {column.rows.length}
+            {column.rows.length === 1 ? 'machine' : 'machines'}, {memory(column.givenMib)}
+          </span>
         </div>
         <ul class="rows fate">
           {#each column.rows as row (row.name)}
-            <li>
+            <li data-name={row.name} data-kind="machine">
               <Mark mark={row.shown.mark} label={row.shown.word || 'runs'} />
               <a href={toResource(row.name)}>{row.name}</a>
               <span>{row.shown.word} {memory(row.machine.memory_mib)}</span>
             </li>
           {/each}
           {#each others as [id, resource] (id)}
-            <li>
+            <li data-name={id} data-kind="resource">
               <Mark mark={markOf(resource.condition)} label={resource.state} />
               <a href={toResource(id)}>{id}</a>
-              <span>{resource.agent}</span>
+              <span>{resource.state === 'Promoted' ? 'promoted, ' : ''}{resource.agent}</span>
             </li>
           {/each}
           {#if !column.rows.length && !others.length}<li><span></span><span>Nothing.</span></li>{/if}

@@ -49,6 +49,7 @@
       {/each}
       {#if about?.others.length}would do as well.{/if}
     </p>
+    {#if desk.hasExpired}<p role="status"><b>Your session has ended.</b> Log in to continue where you were.</p>{/if}
     <label>
       User <input
         bind:value={user}

@@ -7,6 +7,7 @@
   import { age, memory } from '../model/format';
   import { machineState, markOf, type Mark as Kind } from '../model/marks';
   import { isBound } from '../model/menu';
+  import { cloneOf, deciding, namesInEvents } from '../model/resources';
   import { toConsole, toMove, toResource } from '../model/route';
   import type { Explained, Standing, View, Would } from '../model/types';
   import Icon from '../parts/Icon.svelte';
@@ -21,14 +22,17 @@
   const resource = $derived(view.resources[name]);
   const shown = $derived(
     machine
-      ? machineState(machine, lostHosts(view))
+      ? machineState(machine, lostHosts(view), !!view.about.waiting_for)
       : { mark: resource ? markOf(resource.condition) : ('unknown' as Kind), word: resource?.state ?? '' },
   );
   const places = $derived((machine ?? resource)?.hosts ?? []);
   /** What is in a group moves with it, and a clone runs in several places. */
   const canMove = $derived(!isBound(view, name));
-  const isDown = $derived((machine ?? resource)?.condition === 'wrong');
-  const past = $derived(view.past.filter((event) => event.resource === name));
+  const isUnknown = $derived(machine?.state === 'unknown');
+  const isDown = $derived(!isUnknown && (machine ?? resource)?.condition === 'wrong');
+  const clone = $derived(cloneOf(view, name));
+  const names = $derived(namesInEvents(view, name));
+  const past = $derived(view.past.filter((event) => names.has(event.resource ?? '')));
   const hasConsole = $derived(desk.route.page === 'resource' && desk.route.hasConsole);
   /** What may change the answer. */
   const cause = $derived(
@@ -47,24 +51,24 @@
 
   const head = $derived.by(() => {
     if (!machine && !resource) return `There is no ${name}`;
-    if (isDown) return `${name} is down`;
+    if (isUnknown) return `${view.about.host} cannot tell whether ${name} runs`;
+    if (isDown) return `${name} is ${resource && resource.kind !== 'primitive' && places.length ? 'partly ' : ''}down`;
     if (places.length === 0) return `${name} does not run`;
-    return `${name} runs on ${places.join(', ')}`;
+    return `${name} ${resource?.state === 'Promoted' ? 'is promoted' : 'runs'} on ${places.join(', ')}`;
   });
 
-  function standing(host: Standing): { mark: Kind; word: string } {
+  function standing(host: Standing, isDown: boolean): { mark: Kind; word: string } {
     if (host.runs_here) return { mark: isDown ? 'wait' : 'run', word: isDown ? 'ran here' : 'runs here' };
     if (host.unavailable) return { mark: 'no', word: 'not now' };
     if (host.chosen) return { mark: 'next', word: 'will start' };
     return host.score?.startsWith('-') ? { mark: 'no', word: 'may not' } : { mark: 'yes', word: 'may' };
   }
 
-  /** The step that says most: the last one that is no plain zero. */
   function reason(host: Standing): string {
-    if (host.unavailable) return `${host.host} ${host.unavailable}.`;
-    const step = host.steps.findLast((one) => !/^[+=]? ?0$/.test(one.value));
+    if (host.unavailable) return `${cluster.told(host.unavailable)}.`;
+    const step = deciding(host);
     return step
-      ? `${cluster.told(step.reason)}${step.source && !step.reason.includes(step.source) ? ` (${step.source})` : ''}`
+      ? `${cluster.told(step.reason)}${/^[^#]/.test(step.source) && !step.reason.includes(step.source) ? ` (${step.source})` : ''}`
       : 'Nothing speaks for it or against it.';
   }
 
@@ -86,14 +90,15 @@
     {#if isDown}<Mark mark={shown.mark} label={shown.word} />{/if}{head}
   </h1>
   <p>
-    {#if machine?.next_host}It starts on {machine.next_host} as soon as its host is proven off.
+    {#if machine?.next_host}It may still run on its lost host. It starts on {machine.next_host} once that host is proven off.
     {:else if machine?.reason}{cluster.told(machine.reason)}
-    {:else if machine?.since_ms}for {age(machine.since_ms, cluster.now)}{/if}
+    {:else if machine?.since_ms}up for {age(machine.since_ms, cluster.now)}{/if}
   </p>
   {#if machine ?? resource}
     <div class="actions">
       {#if canMove}<a class="button" href={toMove(name)}>Move…</a>{/if}
-      {#if shown.mark === 'off'}
+      {#if clone}<a class="button" href={toResource(clone)}>All instances</a>
+      {:else if shown.mark === 'off'}
         <button onclick={() => desk.propose({ change: 'start', resource: name })}>Start</button>
       {:else}
         <button onclick={() => desk.propose({ change: 'stop', resource: name })}>Stop…</button>
@@ -117,17 +122,24 @@
 <div class="split">
   <div>
     {#each explained?.parts ?? [] as part (part.resource)}
+      {const isPartDown = $derived(
+        isDown && (view.machines[part.resource] ?? view.resources[part.resource])?.condition === 'wrong',
+      )}
       <section id="why">
         <div class="head">
           <h2>
-            {isDown ? 'Why it does not run' : 'Why it runs here'}{part.resource === name ? '' : `: ${part.resource}`}
+            {isUnknown
+              ? 'What this host knows'
+              : isPartDown || !part.running_on.length
+                ? 'Why it does not run'
+                : 'Why it runs here'}{part.resource === name ? '' : `: ${part.resource}`}
           </h2>
         </div>
         <p>{part.headline}</p>
         {#each part.because as because, at (at)}<p class="soft">{because}</p>{/each}
         <ul class="rows why">
           {#each part.hosts as host (host.host)}
-            {const { mark, word } = $derived(standing(host))}
+            {const { mark, word } = $derived(standing(host, isPartDown))}
             <li>
               <Mark {mark} label={word} /><b>{host.host}</b>
               <span class={[{ red: mark === 'no' || mark === 'wait' }]}>{word}</span>
@@ -136,7 +148,7 @@
                 <summary aria-label="Score on {host.host}">{host.score ?? '–'}</summary>
                 <ol>
                   {#each host.steps as step, at (at)}
-                    <li><b>{step.value}</b> {step.reason} {step.source}</li>
+                    <li><b>{step.value}</b> {step.reason} {step.source.startsWith('#') ? '' : step.source}</li>
                   {/each}
                 </ol>
               </details>
@@ -178,6 +190,12 @@
         {/each}
       </ul>
     </section>
+    {#if explained?.definition}
+      <section>
+        <div class="head"><h2>Its definition</h2></div>
+        <pre class="text">{explained.definition}</pre>
+      </section>
+    {/if}
   </div>
   <div>
     {#if machine}
@@ -188,7 +206,7 @@
           <dd>
             {memory(machine.memory_mib) || 'not known'}{machine.used_mib == null
               ? ''
-              : `, ${memory(machine.used_mib)} in use`}
+              : `, ${memory(machine.used_mib)} used by its process`}
           </dd>
           <dt>CPUs</dt>
           <dd>
@@ -197,12 +215,6 @@
           <dt>Moves</dt>
           <dd>{machine.live_migration ? 'live' : 'with a restart'}</dd>
         </dl>
-      </section>
-    {/if}
-    {#if explained?.definition}
-      <section>
-        <div class="head"><h2>Its definition</h2></div>
-        <pre class="text">{explained.definition}</pre>
       </section>
     {/if}
     <Past events={past} />

@@ -10,13 +10,14 @@
   );
 </script>
 
-<div class="cut-off" role="alert">
+<!-- The page below is inert, so this is the main content. -->
+<main class="cut-off">
   <h1>Cut off for {duration(cluster.age / 1000)}</h1>
-  <span>
+  <span role="alert">
     {host} does not answer{cluster.failure ? ' for the cluster' : ''}.
     {#if cluster.view}What you see was so at {clock(cluster.heardAt, cluster.now)}, and nothing can be done from here.{/if}
   </span>
   {#each others.slice(0, 3) as other (other.host)}
     <a class="button" href={desk.at(other.url)} target="_self">Ask {other.host} instead</a>
   {/each}
-</div>
+</main>

@@ -1,11 +1,13 @@
 <script lang="ts">
-  import { menuAtPointer } from '../keys';
+  import { cluster } from '../cluster.svelte';
   import { filtered, type Column, type Row } from '../model/board';
   import { memory } from '../model/format';
   import { toHost, toResource, type Look } from '../model/route';
+  import { moving } from '../moving.svelte';
   import { selection } from '../selection.svelte';
   import Filter from './Filter.svelte';
   import Mark from './Mark.svelte';
+  import Verdict from './Verdict.svelte';
 
   /** The large form: where all is well there are no words. */
   let {
@@ -13,13 +15,31 @@
     none,
     look,
     change,
-  }: { columns: Column[]; none: Row[]; look: Look; change: (next: Partial<Look>) => void } = $props();
+    take,
+  }: {
+    columns: Column[];
+    none: Row[];
+    look: Look;
+    change: (next: Partial<Look>) => void;
+    take: (host: string) => void;
+  } = $props();
   const HOT_PERCENT = 80;
   const NAMED = 4;
   const text = $derived(look.filter);
   let pointed = $state('');
   const all = $derived([...columns.flatMap((column) => column.rows), ...none]);
   const hits = $derived(filtered(all, text));
+
+  const chosen = $derived(columns.find((column) => column.name === moving.over));
+
+  /** A host's answer to a move, short enough for its tile. */
+  function answer(host: string): string {
+    const found = moving.answers[host];
+    if (!found) return '…';
+    if (found.place.runs_here) return 'Runs here';
+    if (!moving.possible.includes(host)) return 'No';
+    return found.shared?.stay.length ? `${found.shared.fit.length} of them` : 'Yes';
+  }
 
   function kind(row: Row): string {
     if (row.shown.mark === 'off') return 'off';
@@ -35,13 +55,14 @@
 </script>
 
 {#snippet cells(rows: Row[])}
-  <div class="cells">
+  <div class="cells" inert={!!moving.name && !moving.isDragged}>
     {#each rows as row (row.name)}
       {const place = $derived(row.machine.hosts.join(', ') || 'no host')}
       <a
         href={toResource(row.name)}
         data-name={row.name}
         data-kind="machine"
+        draggable="false"
         data-told="{row.name} on {place}{row.shown.word && `: ${row.shown.word}`}"
         aria-label="{row.name}: {row.shown.word || 'runs'}"
         class={[kind(row), { found: hits.has(row.name), chosen: selection.names.has(row.name) }]}
@@ -68,10 +89,17 @@
   </span>
 </div>
 <!-- svelte-ignore a11y_no_static_element_interactions -->
-<div class={['big', { filtering: text.trim() }]} oncontextmenu={menuAtPointer} onpointerover={point} onfocusin={point}>
+<div class={['big', { filtering: text.trim(), choosing: moving.name }]} onpointerover={point} onfocusin={point}>
   {#each columns as column (column.name)}
     {const total = $derived(Math.max(column.totalMib, column.givenMib))}
-    <section class={['host', { lost: column.isLost }]} data-host={column.name} aria-label={column.name}>
+    <section
+      class={[
+        'host',
+        { lost: column.isLost, may: moving.possible.includes(column.name), over: moving.over === column.name },
+      ]}
+      data-host={column.name}
+      aria-label={column.name}
+    >
       <header data-name={column.name} data-kind="host">
         <h2>
           {#if column.isLost}<Mark mark="bad" label="lost" />{/if}<a href={toHost(column.name)}>{column.name}</a>
@@ -88,6 +116,17 @@
         <i style:flex={column.givenMib}></i><b style:flex={Math.max(0, total - column.givenMib)}></b>
       </div>
       {@render cells(column.rows)}
+      {#if moving.name}
+        {const word = $derived(answer(column.name))}
+        <button
+          class="brief"
+          aria-label="{column.name}: {word}"
+          aria-pressed={moving.over === column.name}
+          onclick={() => moving.point(column.name)}
+        >
+          {#if word === 'Yes' || word === 'No'}<Mark mark={word === 'Yes' ? 'yes' : 'no'} />{/if}{word}
+        </button>
+      {/if}
     </section>
   {/each}
   {#if none.length}
@@ -97,3 +136,22 @@
     </section>
   {/if}
 </div>
+{#if moving.name && (chosen || moving.error)}
+  <section
+    class={['chosen-host', { passive: moving.isDragged }]}
+    aria-label="Answer of the chosen host"
+    aria-live="polite"
+  >
+    {#if chosen}
+      <h2>{moving.name} to {chosen.name}</h2>
+      <Verdict
+        column={chosen}
+        found={moving.answers[chosen.name]}
+        machine={cluster.view?.machines[moving.name]}
+        {take}
+      />
+    {:else}
+      <p class="red">{moving.error}</p>
+    {/if}
+  </section>
+{/if}

@@ -48,8 +48,11 @@
   </label>
   <ul id="found" role="listbox" aria-label="Found">
     {#each found as one, place (place)}
-      <li id="found-{place}" role="option" aria-selected={place === at}>
+      <li role="presentation">
         <a
+          id="found-{place}"
+          role="option"
+          aria-selected={place === at}
           class={[{ first: place === at }]}
           href={one.href}
           tabindex="-1"

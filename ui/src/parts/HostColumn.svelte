@@ -1,9 +1,9 @@
 <script lang="ts">
   import { cluster } from '../cluster.svelte';
-  import { menuAtPointer } from '../keys';
   import type { Column } from '../model/board';
   import { age, memory } from '../model/format';
   import { isDown } from '../model/marks';
+  import { besides } from '../model/resources';
   import { toHost, toResource } from '../model/route';
   import { moving } from '../moving.svelte';
   import { selection } from '../selection.svelte';
@@ -22,6 +22,7 @@
   const rest = $derived(Math.max(0, total - column.givenMib - comingMib));
   /** What the machine in hand would take, or that it does not fit. */
   const wanted = $derived(moving.name && found && !found.place.runs_here ? Math.min(moving.mib(column.name), rest) : 0);
+  const others = $derived(cluster.view && besides(cluster.view, column.name));
   let lit = $state('');
 </script>
 
@@ -29,7 +30,6 @@
   class={['host', { lost: column.isLost, may, over: moving.over === column.name }]}
   data-host={column.name}
   aria-label={column.name}
-  oncontextmenu={menuAtPointer}
   onpointerover={(event) => (lit = (event.target as Element).closest<HTMLElement>('.vm')?.dataset['name'] ?? '')}
 >
   <header data-name={column.name} data-kind="host">
@@ -91,5 +91,6 @@
         </li>
       {/each}
     </ul>
+    {#if others}<a class="besides" href={toHost(column.name)}>{others}</a>{/if}
   {/if}
 </section>

@@ -3,7 +3,6 @@
 
   import { cluster } from '../cluster.svelte';
   import { desk } from '../desk.svelte';
-  import { menuAtPointer } from '../keys';
   import { filtered, rows } from '../model/board';
   import { age, memory } from '../model/format';
   import { drawn, order, sorted, turned, type Sort } from '../model/list';
@@ -136,7 +135,6 @@
   aria-rowcount={found.length + 1}
   onclick={onClick}
   onkeydown={onKey}
-  oncontextmenu={menuAtPointer}
   onfocusin={(event) => (focused = (event.target as Element).closest<HTMLElement>('tr')?.dataset['name'] ?? focused)}
 >
   <thead>

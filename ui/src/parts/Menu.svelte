@@ -29,6 +29,8 @@
       all[(all.indexOf(document.activeElement as HTMLButtonElement) + step + all.length) % all.length]?.focus();
     }
     if (event.key === 'Tab') desk.menu = null;
+    const item = groups.flat().find(({ key }) => key === event.key.toUpperCase());
+    if (item && !event.ctrlKey && !event.metaKey && !event.altKey) desk.choose(item);
   }
 </script>
 

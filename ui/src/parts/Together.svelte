@@ -56,7 +56,7 @@
       <dt>Free then</dt>
       <dd>{freeThen(column.name, column.freeMib, moving.mib(column.name))}</dd>
     {/if}
-    {#if outcome}
+    {#if outcome && !moving.isBrief}
       <dt>If a host fails</dt>
       <dd class={[{ red: next?.isWorse }]}>{next?.text ?? found.error ?? 'is being worked out …'}</dd>
     {/if}

@@ -1,4 +1,5 @@
 <script lang="ts">
+  import { cluster } from '../cluster.svelte';
   import { desk } from '../desk.svelte';
   import { letters } from '../keys';
   import { inLine, isSafe as isSafeOutcome } from '../model/outcome';
@@ -34,7 +35,7 @@
   <aside class="tray done" aria-label="Your changes">
     <Mark mark="yes" /><b>Applied</b>
     <span class={['what', { red: desk.applied.left }]}>
-      {desk.applied.left ?? (desk.applied.version ? `The configuration is now ${desk.applied.version}.` : '')}
+      {desk.applied.left ?? desk.applied.words}
     </span>
     {#if desk.applied.undo.length}
       {const { undo } = $derived(desk.applied)}
@@ -51,7 +52,9 @@
     <button class="quiet" onclick={() => desk.withdraw(...proposals)}>Discard</button>
     {#if isSafe}
       <a class="button" href="/changes">Look</a>
-      <button class="main" disabled={desk.isApplying} onclick={() => desk.apply()}>Apply <kbd>A</kbd></button>
+      <button class="main" disabled={desk.isApplying || cluster.isCutOff} onclick={() => desk.apply()}>
+        Apply <kbd>A</kbd>
+      </button>
     {:else}
       <a class="button main" href="/changes">Look and apply <kbd>A</kbd></a>
     {/if}

@@ -1,6 +1,5 @@
 <script lang="ts">
   import { desk } from '../desk.svelte';
-  import { menuAtPointer } from '../keys';
   import { columns, onNoHost, type Row } from '../model/board';
   import { isDown, markOf } from '../model/marks';
   import { toHost, toResource } from '../model/route';
@@ -42,7 +41,7 @@
   </ul>
 {/snippet}
 
-<nav class="tree" aria-label="Hosts and resources" oncontextmenu={menuAtPointer}>
+<nav class="tree" aria-label="Hosts and resources">
   <label class="filter">
     <Icon name="search" /><input type="search" bind:value={text} placeholder="Filter" aria-label="Filter" />
   </label>
@@ -69,7 +68,7 @@
             aria-current={current === name ? 'page' : undefined}
           >
             <Mark mark={markOf(resource.condition)} label={resource.state} /><span>{name}</span><em>
-              {place(resource.hosts)}
+              {resource.state === 'Promoted' ? 'promoted, ' : ''}{place(resource.hosts)}
             </em>
           </a>
         </li>

@@ -1,8 +1,8 @@
 <script lang="ts">
   import { cluster } from '../cluster.svelte';
-  import { lostHosts, type Column } from '../model/board';
+  import type { Column } from '../model/board';
   import type { Machine } from '../model/types';
-  import { answer, freeThen, nextFailure, others } from '../model/verdict';
+  import { answer, doubtOf, freeThen, nextFailure, others } from '../model/verdict';
   import { moving, type Answer } from '../moving.svelte';
   import Hold from './Hold.svelte';
   import Mark from './Mark.svelte';
@@ -16,8 +16,7 @@
   }: { column: Column; found: Answer | undefined; machine: Machine | undefined; take: (host: string) => void } =
     $props();
   const prospect = $derived(found?.prospect);
-  const isWhole = $derived(!!cluster.view && lostHosts(cluster.view).size === 0);
-  const next = $derived(found?.next ? nextFailure(found.next, isWhole) : null);
+  const next = $derived(found?.next ? nextFailure(found.next, doubtOf(cluster.view)) : null);
 </script>
 
 <div class="verdict">
@@ -53,8 +52,8 @@
         <dt>Free then</dt>
         <dd>{freeThen(column.name, column.freeMib, machine?.memory_mib ?? 0)}</dd>
       {/if}
-      <dt>If a host fails</dt>
-      <dd class={[{ red: next?.isWorse }]}>{next?.text ?? found.error ?? 'is being worked out …'}</dd>
+      {#if !moving.isBrief}<dt>If a host fails</dt>
+        <dd class={[{ red: next?.isWorse }]}>{next?.text ?? found.error ?? 'is being worked out …'}</dd>{/if}
     </dl>
   {/if}
   {#if found && !found.place.runs_here && !found.place.obstacles.length && prospect?.answer !== 'no'}

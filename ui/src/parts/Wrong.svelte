@@ -5,7 +5,7 @@
   import { duration } from '../model/format';
   import { markOf, type Mark as Kind } from '../model/marks';
   import { inSentences } from '../model/problem';
-  import { toFence, toResource } from '../model/route';
+  import { toFence, toHost, toResource } from '../model/route';
   import type { Problem, Proposal } from '../model/types';
   import Mark from './Mark.svelte';
 
@@ -20,6 +20,7 @@
     clear: 'Remove that constraint',
     'clean-up': 'Clean up',
     move: 'Move it',
+    online: 'End maintenance',
   };
 
   function mark(problem: Problem): Kind {
@@ -44,11 +45,25 @@
   <ul class="wrong" aria-label="What is wrong">
     {#each shown as problem, at (at)}
       {const { cause, rest } = $derived(inSentences(problem))}
+      {const parts = $derived(
+        rest
+          .map((text) => cluster.told(text))
+          .join(' ')
+          .split('`'),
+      )}
       <li>
         <Mark mark={mark(problem)} label={problem.urgency} />
         <div>
           <b>{cluster.told(cause)}</b>
-          <p>{rest.map((text) => cluster.told(text)).join(' ')}</p>
+          <p>
+            {#each parts as part, at (at)}{#if at % 2}<code>{part}</code>{:else}{part}{/if}{/each}
+          </p>
+          {#if problem.details.length}
+            <details>
+              <summary>Details</summary>
+              <pre class="text">{cluster.timed(problem.details.join('\n'))}</pre>
+            </details>
+          {/if}
         </div>
         <span class="since">{problem.since_ms == null ? '' : duration((cluster.now - problem.since_ms) / 1000)}</span>
         {#if problem.kind === 'no-quorum' || problem.kind === 'cut-off'}
@@ -69,6 +84,7 @@
           <button onclick={() => acknowledge(problem)}>Take note</button>
         {:else if problem.resource}
           <a class="button" href={toResource(problem.resource)}>Why?</a>
+        {:else if problem.host}<a class="button" href={toHost(problem.host)}>Look at {problem.host}</a>
         {/if}
       </li>
     {/each}
