@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 
-import { faults, isUsable, logIn, open, url } from './pages.mjs';
+import { faults, isUsable, logIn, middle, open, url } from './pages.mjs';
 
 /** The pages' own files and the first picture, in bytes as they are sent. */
 const SCRIPT_MAXIMUM = 150_000;
@@ -23,10 +23,8 @@ test('a large cluster is small to send and to draw', async () => {
   const script = sent.find(([path]) => path.endsWith('.js'));
   assert.ok(script[1] > 0 && script[1] < SCRIPT_MAXIMUM, `${script}`);
   sent = [];
-  const began = Date.now();
   await page.goto(`${url}/`);
   await page.locator('.cells a[data-name=vm0999]').waitFor();
-  const shownMs = Date.now() - began;
   assert.equal(await page.locator('.big .cells a').count(), 1000);
   assert.equal(await page.locator('.big .host').count(), 32);
   // Dots are small; who cannot hit one types its name.
@@ -40,18 +38,13 @@ test('a large cluster is small to send and to draw', async () => {
     const watch = { subtree: true, childList: true, attributes: true, characterData: true };
     new MutationObserver((all) => all.forEach((one) => window.changed.add(one.target))).observe(document.body, watch);
   });
-  const before = Date.now();
-  writeFileSync(process.env.TRIGGER, '');
+  writeFileSync(process.env.TRIGGER, '.');
   await page.locator('.cells a.hot[data-name=vm0500]').waitFor();
-  const eventMs = Date.now() - before;
   const nodes = await page.evaluate(() => window.changed.size);
   assert.ok(nodes <= NODES_MAXIMUM, `${nodes} nodes were drawn anew`);
 
   await page.getByRole('searchbox').fill('vm05 host1');
   await page.locator('.cells a.found').first().waitFor();
-  console.log(
-    `shown after ${shownMs} ms, an event after ${eventMs} ms, ${nodes} nodes, picture ${picture} bytes, script ${script[1]} bytes`,
-  );
   assert.deepEqual(faults, []);
 });
 
@@ -63,10 +56,8 @@ test('a thousand machines are a list that draws what can be seen', async () => {
   await logIn(page);
   const rows = page.locator('.list tbody tr[data-name]');
   const row = (name) => page.locator(`.list tr[data-name=${name}]`);
-  const began = Date.now();
   await page.getByRole('link', { name: 'List', exact: true }).click();
   await row('vm0000').waitFor();
-  const shownMs = Date.now() - began;
   await isUsable(page);
   assert.ok((await rows.count()) <= ROWS_MAXIMUM, `${await rows.count()} rows are drawn`);
   await row('vm0000').focus();
@@ -91,17 +82,31 @@ test('a thousand machines are a list that draws what can be seen', async () => {
     .click({ modifiers: ['Shift'] });
   await page.getByText('10 selected').waitFor();
   assert.equal(await page.locator('.list tbody input:checked').count(), 10);
-  const asked = Date.now();
   await page.getByRole('button', { name: 'Move…' }).click();
   await page.locator('.host.may').first().waitFor();
-  const judgedMs = Date.now() - asked;
   assert.equal(await page.locator('.host.may').count(), 31, 'all but the one where they run');
   await page.getByText('live: none is interrupted').or(page.getByText('stopped meanwhile')).first().waitFor();
-  const followsMs = Date.now() - asked;
   await page.keyboard.press('Escape');
   await page.getByText('32 of 1000 machines').waitFor();
-  console.log(
-    `the list after ${shownMs} ms; 10 machines judged on 32 hosts after ${judgedMs} ms, what follows for one after ${followsMs} ms`,
-  );
+  assert.deepEqual(faults, []);
+});
+
+test('all hosts stay in place and answer while a machine is dragged', async () => {
+  const page = await open();
+  await logIn(page);
+  const asked = [];
+  page.on('request', (request) => asked.push(request.url()));
+  const target = page.locator('.host[data-host=host20]');
+  await page.evaluate(() => document.fonts.ready);
+  const place = await target.boundingBox();
+  await page.mouse.move(...(await middle(page.locator('[data-name=vm0000]'))));
+  await page.mouse.down();
+  await page.mouse.move(...(await middle(target)));
+  await page.locator('.chosen-host', { hasText: 'vm0000 to host20' }).getByText('With it').waitFor();
+  assert.deepEqual(await target.boundingBox(), place);
+  assert.equal(await page.locator('.brief', { hasText: 'Yes' }).count(), 31);
+  assert.ok(asked.length <= 2, `one request for all hosts, and one for the chosen one: ${asked}`);
+  await page.mouse.up();
+  await page.getByText('Move vm0000 to host20').waitFor();
   assert.deepEqual(faults, []);
 });

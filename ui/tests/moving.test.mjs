@@ -33,7 +33,7 @@ test('a machine is dragged to another host, and runs on', async () => {
   await page.mouse.down();
   await page.mouse.move(row.x + 90, row.y + 16, { steps: 4 });
   await page.mouse.move(target.x + 100, target.y + 100, { steps: 8 });
-  await page.locator(`.host[data-host=${to}].may.over`).getByText('Drop it here.').waitFor();
+  await page.locator(`.host[data-host=${to}].may.over`).getByText('Yes, live').waitFor();
   assert.match(await page.locator(`.host[data-host=${from}]`).innerText(), /It runs here/);
   await page.mouse.up();
   await page.getByText('One change, not applied yet').waitFor();
@@ -41,6 +41,7 @@ test('a machine is dragged to another host, and runs on', async () => {
   await page.getByRole('button', { name: /^Apply/ }).click();
   await page.locator(`.host[data-host=${to}] .vm:not(.coming)[data-name=vm1]`).waitFor();
   await page.waitForFunction(() => !document.querySelector('.vm .mark.work'));
+  await page.getByText(`vm1 moved live from ${from} to ${to}`).waitFor();
 });
 
 test('by keyboard, too, and the page of a machine says why it is there', async () => {

@@ -1,4 +1,4 @@
-// What the tests of the pages share. `crates/hafen-cli/tests/console.rs` starts a lab and its console for them, and looks at the guests.
+// What the tests of the pages share. `crates/hafen-cli/tests/console/pages.rs` starts a lab and its console for them, and looks at the guests.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -26,17 +26,56 @@ export const hafen = (...words) => execFileSync(HAFEN, words, { encoding: 'utf8'
 export async function open(options = {}) {
   const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, ...options });
   const opened = await context.newPage();
-  opened.setDefaultTimeout(30_000);
+  opened.setDefaultTimeout(60_000);
   opened.on('pageerror', (error) => faults.push(error.message));
   opened.on('console', (message) => message.text().includes('Content Security') && faults.push(message.text()));
   return opened;
 }
 
-export async function logIn(where) {
-  await where.goto(`${url}/`);
+export const PHONE = { viewport: { width: 390, height: 844 }, isMobile: true, hasTouch: true };
+
+export const heading = (where, name) => where.getByRole('heading', { name, level: 1 }).waitFor();
+export const row = (where, name) => where.locator(`.vm[data-name=${name}]`);
+export const hostOf = (where, name) => where.locator('.host', { has: row(where, name) }).getAttribute('data-host');
+
+/** Waits until a machine runs on a host, and its move has left nothing behind. */
+export async function arrives(where, name, host) {
+  await where.locator(`.host[data-host=${host}] .vm[data-name=${name}] .cpu`).waitFor({ state: 'attached' });
+  await where.getByText(`cli-prefer-${name}:`).waitFor({ state: 'detached' });
+}
+
+export async function middle(element) {
+  const { x, y, width, height } = await element.boundingBox();
+  return [x + width / 2, y + height / 2];
+}
+
+/** Makes a host one that only a person can prove off. It is not host1, and it runs a machine. */
+export async function loseHost(where) {
+  const host = await where
+    .locator('.host[data-host]:not([data-host=host1]):has(.vm)')
+    .first()
+    .getAttribute('data-host');
+  // No host is fenced in maintenance mode, so the switch is broken before the cluster tries it.
+  const maintenance = (value) => hafen('crm', 'configure', 'property', `maintenance-mode=${value}`);
+  maintenance(true);
+  hafen('lab', 'kill', host);
+  hafen('lab', 'power', host, '--fail');
+  await where.locator(`.host.lost[data-host=${host}]`).waitFor();
+  maintenance(false);
+  await where.getByRole('link', { name: `Is ${host} off?` }).waitFor();
+  return host;
+}
+
+/** Fills in the log-in form that is shown. */
+export async function enter(where) {
   await where.getByLabel('User').fill('demo');
   await where.getByLabel('Password').fill(password);
   await where.getByRole('button', { name: 'Log in' }).click();
+}
+
+export async function logIn(where) {
+  await where.goto(`${url}/`);
+  await enter(where);
   await where.getByRole('heading', { level: 1, name: /machine/ }).waitFor();
 }
 

@@ -15,6 +15,10 @@ test('two who change the same thing are told', async () => {
   await page.getByRole('link', { name: /Look and apply/ }).click();
   await page.getByRole('heading', { name: /somebody else changed the same thing/ }).waitFor();
   await page.getByText('priority=7').first().waitFor();
+  await page
+    .locator('.conflict')
+    .getByText(/^root: /)
+    .waitFor();
   await isUsable(page);
   await page.getByRole('button', { name: 'Take mine' }).click();
   await page.getByRole('listitem').filter({ hasText: 'Stops' }).getByText('vm3').waitFor();
@@ -76,6 +80,7 @@ test('a lost host is seen at once, and what it ran starts elsewhere', async () =
   await page.locator(`.host[data-host=${lost}].lost`).waitFor();
   await page.locator(`.host:not(.lost) .vm:not(.coming)[data-name=${name}]`).waitFor();
   await page.getByRole('heading', { name: 'All 3 machines run' }).waitFor();
+  await page.getByText(`${lost} was fenced at`).waitFor();
   await page.goto(`${url}/tasks/fence/${lost}`);
   await page.getByRole('heading', { name: `Is ${lost} off?` }).waitFor();
   const button = page.getByRole('button', { name: `${lost} is off` });

@@ -1,4 +1,4 @@
-//! Every command and option that a message, a help text or the README names is one that can be typed as it stands.
+//! Every command and option that a message, a help text or the documentation names is one that can be typed as it stands.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a test of processes")]
 
 #[path = "support/daemon.rs"]
@@ -34,6 +34,7 @@ fn files(folder: &Path, endings: &[&str], found: &mut Vec<PathBuf>) {
 /// The commands that texts name, each with the file that does so first.
 fn named() -> BTreeMap<String, PathBuf> {
     let mut sources = vec![root().join("README.md")];
+    files(&root().join("docs"), &["md"], &mut sources);
     for entry in fs::read_dir(root().join("crates")).expect("the crates").flatten() {
         files(&entry.path().join("src"), &["rs"], &mut sources);
     }

@@ -1,28 +1,31 @@
 //! The web console: who gets in, what it makes of bad input, that the cluster does not depend on it, and its pages in a browser.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests of a shell")]
 
+#[path = "console/api.rs"]
+mod api;
 #[path = "support/http.rs"]
 mod http;
 #[path = "support/large.rs"]
 mod large;
+#[path = "console/limits.rs"]
+mod limits;
+#[path = "console/pages.rs"]
+mod pages;
 mod support;
 
-use std::collections::BTreeSet;
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::io::{BufRead, BufReader, Write};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use hafen_lab::heartbeat::History;
-use hafen_lab::{Lab, LabSpec};
-use rand::{RngExt, SeedableRng};
-use rand_pcg::Pcg64;
+use hafen_lab::Lab;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
 use http::{Answer, ask};
-use support::{EXECUTABLE, Place, can_hold_a_lab, guest, hosts, in_ci, shell, up};
+use support::{EXECUTABLE, Place, can_hold_a_lab, hosts, shell, up};
 
 const PASSWORD: &str = "open sesame";
 const JSON: (&str, &str) = ("content-type", "application/json");
@@ -31,6 +34,7 @@ const JSON: (&str, &str) = ("content-type", "application/json");
 struct Console {
     process: Child,
     address: SocketAddr,
+    log: Arc<Mutex<String>>,
 }
 
 impl Console {
@@ -41,19 +45,48 @@ impl Console {
 
     /// One that asks the daemon that `finds` says.
     fn of(accounts: &Path, finds: impl FnOnce(&mut Command) -> &mut Command) -> Self {
-        std::fs::write(accounts, format!("demo {PASSWORD}\n")).expect("written");
+        std::fs::write(
+            accounts,
+            ["demo", "ops1", "ops2", "ops3"].map(|user| format!("{user} {PASSWORD}\n")).concat(),
+        )
+        .expect("written");
         let mut command = Command::new(EXECUTABLE);
         command.args(["console", "--listen", "127.0.0.1:0", "--accounts"]).arg(accounts);
         finds(&mut command);
+        Self::spawn(&mut command)
+    }
+
+    fn spawn(command: &mut Command) -> Self {
         let mut process = command.stderr(Stdio::piped()).spawn().expect("it starts");
-        let mut said = BufReader::new(process.stderr.take().expect("piped"));
-        let mut line = String::new();
-        said.read_line(&mut line).expect("a line");
-        let url = line.split("://").nth(1).expect("it says where it listens");
-        let address = url.trim().trim_end_matches('/').parse().expect("an address");
-        // Nobody waits for what it says.
-        std::thread::spawn(move || std::io::copy(&mut said, &mut std::io::sink()));
-        Self { process, address }
+        let mut said = BufReader::new(process.stderr.take().expect("piped")).lines().map_while(Result::ok);
+        let address =
+            said.find_map(|line| line.split_once("://")?.1.trim().trim_end_matches('/').parse().ok());
+        let log = Arc::<Mutex<String>>::default();
+        let written = Arc::clone(&log);
+        std::thread::spawn(move || {
+            said.for_each(|line| written.lock().expect("a log").push_str(&(line + "\n")))
+        });
+        Self { process, address: address.expect("it says where it listens"), log }
+    }
+
+    /// What it has logged since it began to listen.
+    fn log(&self) -> String {
+        self.log.lock().expect("a log").clone()
+    }
+
+    fn ask(&self, session: &str, request: &str, body: &str) -> Answer {
+        ask(self.address, request, &[JSON, ("cookie", session)], body)
+    }
+
+    fn id(&self) -> Pid {
+        Pid::from_child(&self.process)
+    }
+
+    /// A field of `/proc/PID/status`.
+    fn memory_kib(&self, field: &str) -> u64 {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.process.id())).expect("it runs");
+        let line = status.lines().find(|line| line.starts_with(field));
+        line.and_then(|line| line.split_whitespace().nth(1)?.parse().ok()).expect("a size")
     }
 
     fn log_in(&self, password: &str) -> Answer {
@@ -71,8 +104,7 @@ impl Console {
     }
 
     fn signal(&self, signal: Signal) {
-        let id = Pid::from_raw(self.process.id().cast_signed()).expect("a process");
-        kill_process(id, signal).expect("it is there");
+        kill_process(self.id(), signal).expect("it is there");
     }
 }
 
@@ -83,15 +115,41 @@ impl Drop for Console {
     }
 }
 
-/// Every path of the API with a value for what is variable in it.
-fn paths(fill: &mut dyn FnMut() -> String) -> Vec<(String, String)> {
+fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
+    for _ in 0..600 {
+        if holds() {
+            return;
+        }
+        std::thread::sleep(Duration::from_millis(200));
+    }
+    panic!("timed out: {what}");
+}
+
+/// The output of a `hafen` command on host1, which must succeed.
+fn hafen(lab: &Lab, line: &str) -> String {
+    let said = shell(lab, "host1", &format!("{EXECUTABLE} {line} 2>&1; echo [$?]"));
+    assert!(said.ends_with("[0]"), "{line}: {said}");
+    said
+}
+
+fn settled(lab: &Lab) {
+    let status = || lab.client("host1", Duration::from_secs(30)).ok()?.status().ok();
+    eventually("the cluster settles", || {
+        status().is_some_and(|now| {
+            now.quorate && now.waiting_for.is_none() && now.hosts.iter().all(|host| host.state == "online")
+        })
+    });
+}
+
+/// Every operation of the API: its method, its path with values for the variable parts, and its description.
+fn operations(fill: &mut dyn FnMut() -> String) -> Vec<(String, String, Value)> {
     let document: Value = serde_json::from_str(&hafen_console::document()).expect("JSON");
     let mut all = Vec::new();
     for (path, methods) in document["paths"].as_object().expect("paths") {
-        for method in methods.as_object().expect("methods").keys() {
+        for (method, operation) in methods.as_object().expect("methods") {
             let parts =
                 path.split('/').map(|part| if part.starts_with('{') { fill() } else { part.to_owned() });
-            all.push((method.to_uppercase(), parts.collect::<Vec<_>>().join("/")));
+            all.push((method.to_uppercase(), parts.collect::<Vec<_>>().join("/"), operation.clone()));
         }
     }
     all
@@ -106,7 +164,7 @@ fn strangers_get_nothing() {
     let (lab, _lease) = up(&place, hosts(1));
     let console = Console::start(&lab, "host1");
     const OPEN: [&str; 4] = ["/api/v1/about", "/api/v1/log-in", "/api/v1/log-out", "/api/v1/openapi.json"];
-    for (method, path) in paths(&mut || "vm1".to_owned()) {
+    for (method, path, _) in operations(&mut || "vm1".to_owned()) {
         if !OPEN.contains(&path.as_str()) {
             let answer = ask(console.address, &format!("{method} {path}"), &[JSON], "{}");
             assert_eq!(answer.status, 401, "{method} {path}: {answer:?}");
@@ -144,11 +202,9 @@ fn strangers_get_nothing() {
     );
 }
 
-/// Browsers speak HTTP/2 where there is a certificate; there the host stands elsewhere in a request.
-#[test]
-fn a_browser_logs_in_over_tls() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let [certificate, key] = ["cert.pem", "key.pem"].map(|name| folder.path().join(name));
+/// Makes a self-signed certificate and its key.
+fn certificate(folder: &Path) -> [PathBuf; 2] {
+    let [certificate, key] = ["cert.pem", "key.pem"].map(|name| folder.join(name));
     let made = Command::new("openssl")
         .args([
             "req",
@@ -168,6 +224,14 @@ fn a_browser_logs_in_over_tls() {
         .output()
         .expect("openssl");
     assert!(made.status.success(), "{made:?}");
+    [certificate, key]
+}
+
+/// Browsers speak HTTP/2 where there is a certificate; there the host stands elsewhere in a request.
+#[test]
+fn a_browser_logs_in_over_tls() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let [certificate, key] = certificate(folder.path());
     let console = Console::of(&folder.path().join("accounts"), |command| {
         command.env("HAFEN_SOCKET", folder.path().join("none"));
         command.arg("--certificate").arg(&certificate).arg("--key").arg(&key)
@@ -197,135 +261,8 @@ fn a_browser_logs_in_over_tls() {
     assert_eq!(log_in("https://example.org"), "2 403");
 }
 
-/// Values that somebody or something may send.
-fn nonsense(dice: &mut Pcg64, depth: u32) -> Value {
-    const TEXTS: [&str; 9] = [
-        "vm1",
-        "host1",
-        "",
-        "*",
-        "<b>&\"'\u{0}\n",
-        "../../etc/passwd",
-        "ä€😀",
-        "-INFINITY",
-        "99999999999999999999",
-    ];
-    match dice.random_range(0..if depth == 0 { 5 } else { 8 }) {
-        0 => Value::Null,
-        1 => json!(dice.random::<bool>()),
-        2 => json!(dice.random::<i64>()),
-        3 | 4 => json!(TEXTS[dice.random_range(0..TEXTS.len())]),
-        5 => (0..dice.random_range(0..5)).map(|_| nonsense(dice, depth - 1)).collect(),
-        6 => {
-            let kinds = ["move", "clear", "stop", "clean-up", "standby", "remove", "undo", "sing"];
-            let mut one = json!({ "change": kinds[dice.random_range(0..kinds.len())] });
-            for name in ["resource", "host", "until", "id", "version"] {
-                if dice.random::<bool>() {
-                    one[name] = nonsense(dice, 0);
-                }
-            }
-            one
-        }
-        _ => {
-            let names = ["proposals", "since", "seen", "stops", "typed", "how", "off", "user", "password"];
-            let chosen: Vec<&str> = names.into_iter().filter(|_| dice.random::<bool>()).collect();
-            let entries = chosen.into_iter().map(|name| (name.to_owned(), nonsense(dice, depth - 1)));
-            entries.collect::<serde_json::Map<_, _>>().into()
-        }
-    }
-}
-
-#[test]
-fn random_requests_are_answered_and_no_fault_of_the_server() {
-    if !can_hold_a_lab() {
-        return;
-    }
-    let place = Place::new();
-    let (lab, _lease) = up(&place, hosts(1));
-    let console = Console::start(&lab, "host1");
-    let session = console.session();
-    let mut dice = Pcg64::seed_from_u64(19);
-    for round in 0..40 {
-        let mut names = Pcg64::seed_from_u64(round);
-        let mut fill = || {
-            let part =
-                ["vm1", "host1", "fencing", "%00", "%ff", "%3Cb%3E", "..%2f..", "a%20b", "%F0%9F%98%80"];
-            part[names.random_range(0..part.len())].to_owned()
-        };
-        for (method, path) in paths(&mut fill) {
-            // A stream has no end, and the session is needed.
-            if path.ends_with("/live") || path.ends_with("/log-out") || path.ends_with("/log-in") {
-                continue;
-            }
-            let mut body = nonsense(&mut dice, 4).to_string();
-            if dice.random_range(0..8) == 0 {
-                body.truncate(body.floor_char_boundary(body.len() / 2));
-            }
-            let body = if method == "GET" {
-                String::new()
-            } else {
-                String::from_utf8_lossy(body.as_bytes()).into_owned()
-            };
-            let request = format!("{method} {path}");
-            let answer = ask(console.address, &request, &[JSON, ("cookie", &session)], &body);
-            assert!((200..500).contains(&answer.status), "{request} {body}: {answer:?}");
-        }
-    }
-    // Nothing of that has cut power or changed the configuration.
-    let text = shell(&lab, "host1", &format!("{EXECUTABLE} config history"));
-    assert!(!text.contains("console at"), "{text}");
-}
-
-/// The console is stopped, choked and killed while somebody looks: the daemon goes on as if there were none.
-#[test]
-fn the_cluster_does_not_notice_what_happens_to_the_console() {
-    if !can_hold_a_lab() {
-        return;
-    }
-    let place = Place::new();
-    let (lab, _lease) = up(&place, hosts(2));
-    let console = Console::start(&lab, "host1");
-    let session = console.session();
-    let daemon = shell(&lab, "host1", "pgrep -of 'hafen daemon'");
-    let listen = || {
-        let mut stream = TcpStream::connect(console.address).expect("it listens");
-        let head = format!("GET /api/v1/cluster/live HTTP/1.1\r\nhost: x\r\ncookie: {session}\r\n\r\n");
-        stream.write_all(head.as_bytes()).expect("asked");
-        stream
-    };
-    let mut first = listen();
-    let mut begin = [0; 2_000];
-    first.read_exact(&mut begin).expect("a picture");
-    assert!(String::from_utf8_lossy(&begin).contains("event: picture"));
-    // A hundred pages that do not read what they are told.
-    let pages: Vec<TcpStream> = (0..100).map(|_| listen()).collect();
-    let change = |value: u8| {
-        shell(
-            &lab,
-            "host2",
-            &format!("{EXECUTABLE} crm configure property batch-limit={value} 2>&1; echo [$?]"),
-        )
-    };
-    assert!(change(5).ends_with("[0]"));
-    console.signal(Signal::STOP);
-    for value in 6..12 {
-        let said = change(value);
-        assert!(said.ends_with("[0]"), "while the console stands still: {said}");
-    }
-    console.signal(Signal::CONT);
-    drop(pages);
-    console.signal(Signal::KILL);
-    assert!(change(12).ends_with("[0]"));
-    assert_eq!(shell(&lab, "host1", "pgrep -of 'hafen daemon'"), daemon, "the same daemon");
-}
-
-/// The users are those of the host: PAM is asked, and the group decides. The test's own files lie over the machine's, for its processes alone.
-#[test]
-fn passwords_are_those_of_the_host() {
-    if !can_hold_a_lab() {
-        return;
-    }
-    let folder = tempfile::tempdir().expect("a folder");
+/// Writes a user database with `ops1` and `guest1`. `members` are in the group `haclient`.
+fn write_users(folder: &Path, members: &str) {
     let hashed = Command::new("openssl").args(["passwd", "-6", PASSWORD]).output().expect("openssl");
     let hashed = String::from_utf8(hashed.stdout).expect("text");
     let users = ["ops1", "guest1"];
@@ -335,17 +272,34 @@ fn passwords_are_those_of_the_host() {
     for (name, text) in [
         ("passwd", format!("root:x:0:0::/root:/bin/sh\n{passwd}")),
         ("shadow", format!("root:*:20000:0:99999:7:::\n{shadow}")),
-        ("group", "root:x:0:\nusers1:x:60001:\nhaclient:x:60002:ops1\n".to_owned()),
+        ("group", format!("root:x:0:\nusers1:x:60001:\nhaclient:x:60002:{members}\n")),
         ("pam", pam.to_owned()),
     ] {
-        std::fs::write(folder.path().join(name), text).expect("written");
+        std::fs::write(folder.join(name), text).expect("written");
     }
-    let lay_over = "for file in passwd shadow group; do mount --bind \"$1/$file\" /etc/$file; done; \
-                    mount --bind \"$1/pam\" /etc/pam.d/other; exec \"$2\" console --check-password";
+}
+
+/// `hafen console` in namespaces of its own, with the user database of a folder and an empty network.
+fn with_own_users(folder: &Path) -> Command {
+    let script = "for file in passwd shadow group; do mount --bind \"$0/$file\" /etc/$file; done; \
+                  mount --bind \"$0/pam\" /etc/pam.d/other; ip link set lo up; exec \"$@\"";
+    let mut command = Command::new("unshare");
+    command.args(["--mount", "--net", "sh", "-euc", script]).arg(folder).args([EXECUTABLE, "console"]);
+    command.env("HAFEN_SOCKET", folder.join("none"));
+    command
+}
+
+/// The users are those of the host: PAM is asked, and the group decides.
+#[test]
+fn passwords_are_those_of_the_host() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let folder = tempfile::tempdir().expect("a folder");
+    write_users(folder.path(), "ops1");
     let ask = |user: &str, password: &str| {
-        let mut child = Command::new("unshare")
-            .args(["--mount", "sh", "-euc", lay_over, "sh"])
-            .args([folder.path(), Path::new(EXECUTABLE)])
+        let mut child = with_own_users(folder.path())
+            .arg("--check-password")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
@@ -362,67 +316,67 @@ fn passwords_are_those_of_the_host() {
     assert_eq!(ask("ops1", ""), "\"wrong\"");
 }
 
-/// Whether there is what the tests of the pages need. In CI it must be there.
-fn has_browser() -> bool {
-    let is_there = ui().join("node_modules").exists();
-    assert!(is_there || !in_ci(), "ui/node_modules is missing: ./dev setup");
-    if !is_there {
-        eprintln!("SKIPPED: ui/node_modules is missing: ./dev setup");
-    }
-    is_there
-}
-
-fn ui() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../ui")
-}
-
-/// Uses the pages as people do.
-fn browse(tests: &str, address: SocketAddr, more: (&str, &Path)) {
-    let mut node = Command::new("node");
-    node.args(["--test", tests]).current_dir(ui()).env("HAFEN", EXECUTABLE).env(more.0, more.1);
-    node.env("CONSOLE_URL", format!("http://{address}")).env("CONSOLE_PASSWORD", PASSWORD);
-    assert!(node.status().expect("node").success(), "{tests}");
-}
-
-/// A machine that is dragged to another host is still in the same boot.
-#[test]
-fn pages_in_a_browser() {
-    if !can_hold_a_lab() || !has_browser() {
-        return;
-    }
-    let Some(guest) = guest() else { return };
-    let place = Place::new();
-    let (lab, _lease) = up(&place, LabSpec { vms: 3, guest_dir: Some(guest), ..hosts(3) });
-    let history = |vm: u32| History::read(lab.layout(), &format!("vm{vm}")).expect("read");
-    let boots = || {
-        assert!(history(1).conflicts.is_empty(), "{:?}", history(1).conflicts);
-        history(1).beats.into_iter().map(|beat| beat.boot).collect::<BTreeSet<_>>().len()
-    };
-    let run = (0..240).any(|_| {
-        std::thread::sleep(Duration::from_millis(250));
-        (1..=3).all(|vm| !history(vm).beats.is_empty())
-    });
-    assert!(run, "the machines run");
-    let console = Console::start(&lab, "host1");
-    let lab_folder = ("HAFEN_LAB", lab.layout().root());
-    browse("tests/moving.test.mjs", console.address, lab_folder);
-    browse("tests/console.test.mjs", console.address, lab_folder);
-    assert_eq!(boots(), 1, "it moved live: the same boot");
-    let is_tidy = (0..40).any(|_| {
-        std::thread::sleep(Duration::from_millis(250));
-        !shell(&lab, "host1", &format!("{EXECUTABLE} config show")).contains("cli-prefer")
-    });
-    assert!(is_tidy, "a move leaves no constraint");
-    browse("tests/trouble.test.mjs", console.address, lab_folder);
+/// The status of a log-in from inside the network namespace of a process; `000` if nothing listens.
+fn log_in_beside(process: &Child, url: &str, user: &str, password: &str) -> String {
+    let mut curl = Command::new("nsenter");
+    curl.args(["--net", "--target", &process.id().to_string(), "curl", "-sk", "--noproxy", "*"]);
+    curl.args(["-o", "/dev/null", "-w", "%{http_code}", "-H", "content-type: application/json", "-d"]);
+    curl.arg(json!({ "user": user, "password": password }).to_string()).arg(format!("{url}api/v1/log-in"));
+    String::from_utf8(curl.output().expect("curl").stdout).expect("text")
 }
 
 #[test]
-fn a_large_cluster_is_small_to_send_and_to_draw() {
-    if !has_browser() {
+fn the_port_opens_when_the_first_user_joins_the_group() {
+    if !can_hold_a_lab() {
         return;
     }
     let folder = tempfile::tempdir().expect("a folder");
-    let socket = large::listen(folder.path());
-    let console = Console::of(&folder.path().join("accounts"), |command| command.env("HAFEN_SOCKET", socket));
-    browse("tests/large.test.mjs", console.address, ("TRIGGER", &folder.path().join("trigger")));
+    write_users(folder.path(), "");
+    let [certificate, key] = certificate(folder.path());
+    let console = Console::spawn(
+        with_own_users(folder.path()).arg("--certificate").arg(certificate).arg("--key").arg(key),
+    );
+    let log_in = |address: &str| {
+        log_in_beside(&console.process, &format!("https://{address}:7630/"), "ops1", PASSWORD)
+    };
+    assert_eq!([log_in("127.0.0.1"), log_in("127.0.0.2")], ["401", "000"]);
+    write_users(folder.path(), "ops1");
+    eventually("it listens on all addresses", || log_in("127.0.0.2") == "200");
+}
+
+#[test]
+fn the_demo_prints_a_log_in_that_works() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    // In a network of its own the console's port is free.
+    let mut demo = Command::new("unshare");
+    demo.args(["--net", "sh", "-euc", "ip link set lo up; exec \"$@\"", "sh", EXECUTABLE]);
+    demo.args(["lab", "demo", "--hosts", "1", "--vms", "0"]).env("HAFEN_LAB", place.layout().root());
+    let mut demo = demo.stdout(Stdio::piped()).spawn().expect("it starts");
+    let mut lines = BufReader::new(demo.stdout.take().expect("piped")).lines().map_while(Result::ok);
+    let line = lines.find(|line| line.to_lowercase().contains("web console")).unwrap_or_default();
+    let pattern = regex_lite::Regex::new(r"(http\S+) +user (\w+), password (\w+)").expect("a pattern");
+    let status = pattern.captures(&line).map(|found| log_in_beside(&demo, &found[1], &found[2], &found[3]));
+    kill_process(Pid::from_child(&demo), Signal::TERM).expect("it is there");
+    demo.wait().expect("it ends");
+    assert_eq!(status.as_deref(), Some("200"), "{line}");
+}
+
+// The test profiles find `full_` only at the start of a name, so these are in no module.
+
+#[test]
+fn full_both_themes_and_widths() {
+    pages::with_guests("tests/looks.test.mjs");
+}
+
+#[test]
+fn full_keyboard_and_touch() {
+    pages::with_guests("tests/input.test.mjs");
+}
+
+#[test]
+fn full_interruptions_lose_nothing() {
+    pages::with_guests("tests/interruptions.test.mjs");
 }

@@ -1,4 +1,4 @@
-//! A daemon of a cluster with many machines. Once a file is there, one of them is another's.
+//! A stand-in for the daemon of a cluster with many machines.
 
 use std::fmt::Write as _;
 use std::io::{BufRead, BufReader, Write};
@@ -11,7 +11,7 @@ use hafen_protocol::client::{Event, HostReport, Numbered, Reply, Request, Resour
 pub(crate) const HOSTS: u32 = 32;
 pub(crate) const MACHINES: u32 = 1_000;
 
-/// Listens in a folder until the process ends. The machine `vm0500` fails when there is a file `trigger`.
+/// Listens in a folder until the process ends. Each byte appended to the file `trigger` is an event that makes `vm0500` busy, or idle again.
 pub(crate) fn listen(folder: &Path) -> PathBuf {
     let socket = folder.join("daemon.sock");
     let listener = UnixListener::bind(&socket).expect("bound");
@@ -36,22 +36,39 @@ fn serve(stream: &UnixStream, trigger: &Path) -> std::io::Result<()> {
             body = *inner;
         }
         let reply = match body {
-            Request::Status => Reply::Status(Box::new(status(trigger.exists()))),
+            Request::Status => Reply::Status(Box::new(status(changes(trigger) % 2 == 1))),
             Request::Cib { .. } => Reply::Xml { xml: cib.clone() },
             Request::FenceHistory { .. } => Reply::FenceHistory { records: Vec::new() },
-            Request::Events { .. } => {
-                while !trigger.exists() {
-                    std::thread::sleep(Duration::from_millis(5));
-                }
-                let (kind, text) = ("host".to_owned(), "something has changed".to_owned());
-                Reply::Event(Box::new(Event { number: 1, wall_ms: 1, kind, text, ..Event::default() }))
-            }
+            Request::Events { .. } => return follow(stream, number, trigger),
             _ => Reply::Host { name: "host1".to_owned(), id: 1, cluster: "roadstead".to_owned() },
         };
-        let answer = serde_json::to_string(&Numbered { number, body: reply })? + "\n";
-        (&mut (&*stream)).write_all(answer.as_bytes())?;
+        send(stream, number, reply)?;
     }
     Ok(())
+}
+
+fn send(mut stream: &UnixStream, number: u64, body: Reply) -> std::io::Result<()> {
+    stream.write_all((serde_json::to_string(&Numbered { number, body })? + "\n").as_bytes())
+}
+
+fn changes(trigger: &Path) -> u64 {
+    trigger.metadata().map_or(0, |file| file.len())
+}
+
+fn follow(stream: &UnixStream, request: u64, trigger: &Path) -> std::io::Result<()> {
+    let mut number = changes(trigger);
+    loop {
+        while changes(trigger) == number {
+            std::thread::sleep(Duration::from_millis(5));
+        }
+        number += 1;
+        let (kind, text) = ("host".to_owned(), "something has changed".to_owned());
+        send(
+            stream,
+            request,
+            Reply::Event(Box::new(Event { number, wall_ms: 1, kind, text, ..Event::default() })),
+        )?;
+    }
 }
 
 fn name(machine: u32) -> String {

@@ -1,0 +1,111 @@
+// An edit outlasts a reload, a second tab, the end of the session and the death of the daemon.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+
+import { arrives, enter, faults, hafen, heading, hostOf, logIn, middle, open, row, url } from './pages.mjs';
+
+const page = await open();
+await logIn(page);
+await heading(page, 'All 3 machines run');
+const to = (await hostOf(page, 'vm1')) === 'host3' ? 'host2' : 'host3';
+const target = page.locator(`.host[data-host=${to}]`);
+const onHost1 = (script) => hafen('lab', 'exec', 'host1', '--', 'sh', '-c', script);
+
+async function hasBothChanges(where) {
+  await heading(where, '2 changes, not applied yet');
+  assert.deepEqual(await where.locator('.changes li div').allInnerTexts(), [`Move vm1 to ${to}`, 'Stop vm2']);
+}
+
+test('a drop before the hosts have answered keeps the move open', async () => {
+  let answer;
+  const held = new Promise((resolve) => (answer = resolve));
+  await page.route('**/resources/vm1/hosts', (route) => held.then(() => route.continue()));
+  await page.mouse.move(...(await middle(row(page, 'vm1'))));
+  await page.mouse.down();
+  await page.mouse.move(...(await middle(target)), { steps: 4 });
+  await page.mouse.up();
+  await page.getByText('Where shall vm1 go?').waitFor();
+  answer();
+  await target.and(page.locator('.over')).getByText('Yes, live').waitFor();
+});
+
+test('a reload and a second tab lose nothing', async () => {
+  const second = await page.context().newPage();
+  await second.goto(`${url}/vm/vm2`);
+  await heading(second, /vm2 runs/);
+  await page.reload();
+  await target.getByRole('button', { name: 'Move it here' }).click();
+  await second.getByText('One change, not applied yet').waitFor();
+  await second.getByRole('button', { name: 'Stop…' }).click();
+  await page.getByText('2 changes, not applied yet').waitFor();
+  await second.close();
+  await page.getByRole('link', { name: /^Look/ }).click();
+  await page.reload();
+  await hasBothChanges(page);
+});
+
+test('a session that ends loses nothing', async () => {
+  await page.evaluate(() => fetch('/api/v1/log-out', { method: 'POST' }));
+  await page.getByText('Your session has ended.').waitFor();
+  await enter(page);
+  await hasBothChanges(page);
+});
+
+test('nor does one that is found to have ended on Apply', async () => {
+  await page.getByText('Any one host may then fail').waitFor();
+  await page.context().clearCookies();
+  await page.getByRole('button', { name: /^Apply/ }).click();
+  await enter(page);
+  await hasBothChanges(page);
+  assert.ok(!hafen('config', 'history').includes('console at'), 'nothing was applied');
+});
+
+test('while the daemon is dead the page says so, and another host takes the edit', async () => {
+  // Frozen first, so that stopping its service cannot shut it down cleanly.
+  const service = `${process.env.HAFEN} lab service`;
+  onHost1(`id=$(pgrep -of 'hafen daemon'); kill -STOP $id; ${service} stop daemon &
+    until ${service} status daemon | grep -q stopp; do sleep 0.1; done; kill -KILL $id; wait`);
+  await page.getByText('no sign of life').waitFor();
+  await heading(page, /^Cut off for/);
+  assert.match(await page.title(), /^\d+ .*old – /);
+  assert.equal(await page.locator('[inert] button', { hasText: 'Apply' }).count(), 1);
+
+  const other = await page.context().newPage();
+  await other.goto(await page.getByRole('link', { name: 'Ask host2 instead' }).getAttribute('href'));
+  await enter(other);
+  await hasBothChanges(other);
+  await other.getByText('host2 as demo').waitFor();
+  await other.close();
+  onHost1(`${service} start daemon`);
+});
+
+test('the page recovers by itself, and the edit is applied', async () => {
+  await page.locator('.cut-off').waitFor({ state: 'detached' });
+  hafen('crm_resource', '--wait');
+  await hasBothChanges(page);
+  await page.getByText('Any one host may then fail').waitFor();
+  await page.getByRole('button', { name: /^Apply/ }).click();
+  await page.getByRole('link', { name: 'To the board' }).click();
+  await arrives(page, 'vm1', to);
+  await row(page, 'vm2').getByText('stopped').waitFor();
+});
+
+test('a host without quorum calls no machine down that it cannot see', async () => {
+  hafen('lab', 'power', 'host1', '--fail');
+  hafen('lab', 'cut', 'host1');
+  await heading(page, /host1 cannot tell/);
+  await row(page, 'vm1').getByText('not known').waitFor();
+  assert.equal(await row(page, 'vm1').locator('.red').count(), 0);
+  assert.doesNotMatch(await page.locator('.wrong').innerText(), /vm1/);
+  // After a reboot it does not even know where they were.
+  hafen('lab', 'power', 'host1', '--delay-ms', '0');
+  hafen('lab', 'kill', 'host1');
+  hafen('lab', 'boot', 'host1');
+  await row(page.getByRole('region', { name: 'On no host that is seen' }), 'vm1')
+    .getByText('not known')
+    .waitFor();
+  assert.doesNotMatch(await page.locator('.wrong').innerText(), /vm1|is offline/);
+  await row(page, 'vm1').getByRole('link').click();
+  await heading(page, 'host1 cannot tell whether vm1 runs');
+  assert.deepEqual(faults, []);
+});

@@ -1,0 +1,73 @@
+// A group on a promotable clone, as with DRBD: what the pages say about it must be true.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+
+import { faults, hafen, heading, logIn, open, url } from './pages.mjs';
+
+function crm(line) {
+  hafen('crm', ...line.split(' '));
+  hafen('crm_resource', '--wait');
+}
+
+for (const line of [
+  'node standby host3',
+  'configure primitive disk ocf:pacemaker:Stateful',
+  'configure clone disks disk meta promotable=true clone-max=2',
+  'configure location not-on-3 disks -inf: host3',
+  'configure primitive files ocf:pacemaker:Dummy',
+  'configure group shop files',
+  'configure colocation on-disk inf: shop disks:Promoted',
+  'resource move shop host1',
+  'node online host3',
+])
+  crm(line);
+
+const page = await open();
+await logIn(page);
+const host = (name) => page.locator(`.host[data-host=${name}]`);
+
+/** Types a command, expects texts in its preview, and discards it. */
+async function previews(command, ...texts) {
+  await page.keyboard.press('Control+k');
+  await page.keyboard.type(`${command}\n`);
+  for (const text of texts) await page.locator('.outcome').getByText(text).waitFor();
+  await page.getByRole('button', { name: 'Discard all' }).click();
+}
+
+test('the board counts other resources, and a group may follow a promotion', async () => {
+  await host('host1')
+    .getByText(/other resources, 1 promoted/)
+    .waitFor();
+  await page.goto(`${url}/?move=shop`);
+  await host('host2').getByText('Yes, but it is stopped meanwhile').waitFor();
+  await host('host3').getByText('No', { exact: true }).waitFor();
+});
+
+test('previews name dropped constraints and new risks, and no risk for what is stopped', async () => {
+  await previews('move shop to host2', 'drops the existing constraint cli-prefer-shop');
+  await previews('stop shop', 'Any one host may then fail');
+  await previews('standby host2', /If host1 fails then, .*files would not start again/);
+  await previews('maintenance host1', /not assured|would not start again/);
+});
+
+test('an instance shows the rules and events of its clone, and cannot be stopped alone', async () => {
+  await page.goto(`${url}/resource/disk:0`);
+  await page.getByRole('button', { name: 'Remove not-on-3' }).waitFor();
+  await page
+    .getByText(/^disk was promoted on host1/)
+    .first()
+    .waitFor();
+  await page.getByRole('button', { name: 'More' }).click();
+  assert.ok(await page.getByRole('menuitem', { name: 'Stop…' }).isDisabled());
+  await page.goto(`${url}/resource/disk`);
+  await heading(page, /^disks runs on/);
+});
+
+test('maintenance is named as the reason, and has a button to end it', async () => {
+  crm('node maintenance host1');
+  await page.goto(`${url}/?move=shop`);
+  await host('host2').getByText('in maintenance').waitFor();
+  await page.getByRole('button', { name: 'End maintenance' }).waitFor();
+  await previews('stop shop', 'takes effect when that ends');
+  assert.deepEqual(faults, []);
+});
