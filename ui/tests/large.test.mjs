@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 
-import { faults, isUsable, logIn, middle, open, url } from './pages.mjs';
+import { faults, isUsable, logIn, middle, open, shoot, url } from './pages.mjs';
 
 /** The pages' own files and the first picture, in bytes as they are sent. */
 const SCRIPT_MAXIMUM = 150_000;
@@ -106,6 +106,7 @@ test('all hosts stay in place and answer while a machine is dragged', async () =
   assert.deepEqual(await target.boundingBox(), place);
   assert.equal(await page.locator('.brief', { hasText: 'Yes' }).count(), 31);
   assert.ok(asked.length <= 2, `one request for all hosts, and one for the chosen one: ${asked}`);
+  await shoot(page, 'large-drag');
   await page.mouse.up();
   await page.getByText('Move vm0000 to host20').waitFor();
   assert.deepEqual(faults, []);

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { enter, faults, hafen, heading, isUsable, loseHost, open, row, url } from './pages.mjs';
+import { enter, faults, hafen, heading, isUsable, loseHost, open, row, shoot, url } from './pages.mjs';
 
 const page = await open();
 
@@ -20,8 +20,7 @@ function state(name, reach) {
       for (const colorScheme of ['light', 'dark']) {
         await page.emulateMedia({ colorScheme });
         await page.locator(`html[data-theme=${colorScheme}]`).waitFor();
-        if (process.env.SHOTS)
-          await page.screenshot({ path: `${process.env.SHOTS}/${name}-${colorScheme}-${width}.png` });
+        await shoot(page, `${name}-${colorScheme}-${width}`);
         await isUsable(page);
       }
     }

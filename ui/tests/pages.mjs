@@ -86,3 +86,8 @@ export async function isUsable(where, without = []) {
   assert.deepEqual(told, [], where.url());
   assert.ok(await where.evaluate(() => document.documentElement.scrollWidth <= innerWidth), 'it scrolls sideways');
 }
+
+/** With SHOTS=FOLDER, saves a screenshot there. */
+export async function shoot(where, name) {
+  if (process.env.SHOTS) await where.screenshot({ path: join(process.env.SHOTS, `${name}.png`) });
+}

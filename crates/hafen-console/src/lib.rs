@@ -24,6 +24,7 @@ mod past;
 mod server;
 mod sessions;
 mod view;
+mod worker;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;

@@ -1,8 +1,8 @@
 //! The picture that pages are shown, kept for each user that looks: one connection to the daemon, however many pages there are. Pages are told
 //! what differs; one that was away for a moment goes on where it was.
 
-use std::cell::OnceCell;
 use std::collections::{HashMap, VecDeque};
+use std::error::Error;
 use std::sync::mpsc::{self, RecvTimeoutError, SyncSender};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -18,6 +18,7 @@ use tokio::sync::broadcast;
 use crate::hour::Hour;
 use crate::past::is_told;
 use crate::view::View;
+use crate::worker::Worker;
 use crate::{Connect, locked};
 
 /// How often pages hear that they are still told everything.
@@ -50,6 +51,7 @@ const BY_NAME: [&str; 3] = ["hosts", "machines", "resources"];
 /// The pictures of all users.
 pub(crate) struct Live {
     connect: Connect,
+    worker: Worker,
     feeds: Arc<Feeds>,
     hour: Arc<Mutex<Hour>>,
 }
@@ -66,9 +68,10 @@ pub(crate) struct Feed {
 struct State {
     /// Counts changes from the time on at which this picture was begun: no other picture has the same numbers.
     sequence: u64,
-    picture: Map<String, Value>,
-    /// The picture as it is sent. All pages that open before the next change share it.
-    whole: OnceCell<Bytes>,
+    /// The picture as JSON, which takes far less memory than its tree. Empty before the first one.
+    picture: Bytes,
+    /// The machines that pages draw curves of.
+    curves: Vec<String>,
     recent: VecDeque<(u64, Bytes)>,
     /// When the daemon answered last.
     heard_ms: u64,
@@ -94,8 +97,8 @@ impl Default for State {
     fn default() -> Self {
         Self {
             sequence: now_ms(),
-            picture: Map::new(),
-            whole: OnceCell::new(),
+            picture: Bytes::new(),
+            curves: Vec::new(),
             recent: VecDeque::new(),
             heard_ms: 0,
             failure: None,
@@ -114,7 +117,7 @@ impl Live {
                 std::thread::sleep(if locked(&noted).is_blank() { LOOK_INTERVAL } else { MINUTE });
             }
         });
-        Self { connect, feeds, hour }
+        Self { connect, worker: Worker::start(), feeds, hour }
     }
 
     /// The picture of a user, which is kept from now on.
@@ -125,7 +128,8 @@ impl Live {
             let (pages, hour) = (broadcast::channel(BEHIND_MAXIMUM).0, Arc::clone(&self.hour));
             let feed = Arc::new(Feed { state: Mutex::default(), pages, hour });
             let (watched, connect, user) = (Arc::clone(&feed), Arc::clone(&self.connect), user.to_owned());
-            std::thread::spawn(move || Watcher::new(watched, connect, user).run());
+            let watcher = Watcher::new(watched, connect, self.worker.clone(), user);
+            std::thread::spawn(move || watcher.run());
             feed
         });
         Arc::clone(feed)
@@ -151,43 +155,49 @@ impl Feed {
         let state = locked(&self.state);
         let missed = after.and_then(|after| state.since(after));
         let first =
-            missed.unwrap_or_else(|| if state.picture.is_empty() { Vec::new() } else { vec![state.whole()] });
+            missed.unwrap_or_else(|| if state.picture.is_empty() { Vec::new() } else { state.whole() });
         let hour = state.curves().and_then(|names| self.whole_hour(names));
         (first.into_iter().chain(hour).chain([state.pulse()]).collect(), self.pages.subscribe())
     }
 
     /// How busy machines were, up to now.
-    fn whole_hour(&self, names: &Map<String, Value>) -> Option<Bytes> {
-        let all = locked(&self.hour).all(names.keys());
+    fn whole_hour(&self, names: &[String]) -> Option<Bytes> {
+        let all = locked(&self.hour).all(names.iter());
         (!all.is_empty()).then(|| frame("hour", None, &all))
     }
 
     fn tell_minute(&self) {
         let state = locked(&self.state);
         if let Some(names) = state.curves() {
-            let _ = self.pages.send(frame("minute", None, &locked(&self.hour).last(names.keys())));
+            let _ = self.pages.send(frame("minute", None, &locked(&self.hour).last(names.iter())));
         }
     }
 
     /// The picture as it is; nothing before the first one.
-    pub(crate) fn picture(&self) -> Option<Value> {
+    pub(crate) fn picture(&self) -> Option<Bytes> {
         let state = locked(&self.state);
-        (!state.picture.is_empty() && state.failure.is_none()).then(|| Value::Object(state.picture.clone()))
+        (!state.picture.is_empty() && state.failure.is_none()).then(|| state.picture.clone())
     }
 
     /// Takes a new picture, and tells pages what differs.
     fn show(&self, picture: Map<String, Value>) {
         let mut state = locked(&self.state);
-        let difference = difference(&state.picture, &picture);
+        let difference = difference(&serde_json::from_slice(&state.picture).unwrap_or_default(), &picture);
         let is_first = state.picture.is_empty();
-        state.picture = picture;
         if difference.is_empty() {
             return;
         }
         state.sequence += 1;
-        state.whole.take();
+        let machines =
+            picture.get("machines").and_then(Value::as_object).filter(|all| all.len() <= CURVES_MAXIMUM);
+        state.curves = machines.into_iter().flat_map(Map::keys).cloned().collect();
+        state.picture = Value::Object(picture).to_string().into();
         let sequence = state.sequence;
-        let told = if is_first { state.whole() } else { frame("change", Some(sequence), &difference) };
+        let told = if is_first {
+            state.whole().concat().into()
+        } else {
+            frame("change", Some(sequence), &difference)
+        };
         state.recent.push_back((sequence, told.clone()));
         while state.recent.len() > RECENT_MAXIMUM || state.recent_bytes() > RECENT_BYTES_MAXIMUM {
             state.recent.pop_front();
@@ -210,14 +220,14 @@ impl Feed {
 }
 
 impl State {
-    fn whole(&self) -> Bytes {
-        let write = || frame("picture", Some(self.sequence), &self.picture);
-        self.whole.get_or_init(write).clone()
+    /// The event with the whole picture, in pieces: all pages share the large one.
+    fn whole(&self) -> Vec<Bytes> {
+        let head = format!("id: {}\nevent: picture\ndata: ", self.sequence);
+        vec![head.into(), self.picture.clone(), Bytes::from_static(b"\n\n")]
     }
 
-    /// The machines that pages draw curves of.
-    fn curves(&self) -> Option<&Map<String, Value>> {
-        self.picture.get("machines")?.as_object().filter(|all| (1..=CURVES_MAXIMUM).contains(&all.len()))
+    fn curves(&self) -> Option<&[String]> {
+        (!self.curves.is_empty()).then_some(&self.curves)
     }
 
     fn recent_bytes(&self) -> usize {
@@ -261,17 +271,19 @@ fn difference(before: &Map<String, Value>, after: &Map<String, Value>) -> Map<St
 }
 
 /// Keeps a picture up to date, on a thread of its own.
+#[derive(Clone)]
 struct Watcher {
     feed: Arc<Feed>,
     connect: Connect,
+    worker: Worker,
     user: String,
-    events: VecDeque<Event>,
+    events: VecDeque<Arc<Event>>,
     watched_at: Instant,
 }
 
 impl Watcher {
-    fn new(feed: Arc<Feed>, connect: Connect, user: String) -> Self {
-        Self { feed, connect, user, events: VecDeque::new(), watched_at: Instant::now() }
+    fn new(feed: Arc<Feed>, connect: Connect, worker: Worker, user: String) -> Self {
+        Self { feed, connect, worker, user, events: VecDeque::new(), watched_at: Instant::now() }
     }
 
     fn client(&self) -> Result<Client, ClientError> {
@@ -301,7 +313,7 @@ impl Watcher {
     }
 
     /// Looks as long as the connection holds and somebody is there.
-    fn watch(&mut self) -> Result<(), Failure> {
+    fn watch(&mut self) -> Result<(), Box<dyn Error>> {
         let mut cluster = Cluster::of_daemon(self.client()?);
         let (sender, news) = mpsc::sync_channel(EVENTS_MAXIMUM);
         let _followed = self.follow(sender)?;
@@ -332,14 +344,8 @@ impl Watcher {
             is_due |= is_new || looked_at.is_none_or(|at| at.elapsed() >= interval);
             if is_due && Instant::now() >= not_before {
                 let began = Instant::now();
-                let (picture, cib) = cluster.look()?;
-                let view = View::of(&picture, &cib, self.events.iter(), &moment);
-                if let Ok(Value::Object(view)) = serde_json::to_value(&view) {
-                    self.feed.show(view);
-                }
+                interval = self.look()?;
                 (looked_at, is_due) = (Some(Instant::now()), false);
-                // A countdown has no events.
-                interval = picture.status.stops_in_seconds.map_or(LOOK_INTERVAL, |_| PULSE_INTERVAL);
                 not_before = Instant::now() + began.elapsed() * REST_FACTOR;
             } else {
                 cluster.running()?.request(Request::WhoAmI)?;
@@ -351,6 +357,23 @@ impl Watcher {
         }
     }
 
+    /// Renews the picture. How long it holds if no event comes.
+    fn look(&self) -> Result<Duration, Box<dyn Error>> {
+        let own = self.clone();
+        let looked = self.worker.run(move || {
+            let (picture, cib) = Cluster::of_daemon(own.client()?).look()?;
+            let view = View::of(&picture, &cib, own.events.iter().map(Arc::as_ref), &moment);
+            // A countdown has no events.
+            let interval = picture.status.stops_in_seconds.map_or(LOOK_INTERVAL, |_| PULSE_INTERVAL);
+            drop((picture, cib));
+            if let Ok(Value::Object(view)) = serde_json::to_value(view) {
+                own.feed.show(view);
+            }
+            Ok::<_, Failure>(interval)
+        });
+        Ok(looked.ok_or("the console has failed")??)
+    }
+
     /// Whether an event may change what pages show.
     fn remember(&mut self, event: Event) -> bool {
         let is_routine = event.kind == "result" && !is_told(&event);
@@ -358,7 +381,7 @@ impl Watcher {
             if self.events.len() >= EVENTS_MAXIMUM {
                 self.events.pop_front();
             }
-            self.events.push_back(event);
+            self.events.push_back(Arc::new(event));
         }
         !is_routine
     }

@@ -60,12 +60,25 @@ function listedOn(view: View, { hosts, ranOn, condition, state }: Machine): stri
 export function rows(view: View, tray: readonly Proposal[]): Row[] {
   const lost = lostHosts(view);
   const planned = moves(tray);
-  return Object.entries(view.machines).map(([name, machine]) => ({
-    name,
-    machine,
-    shown: machineState(machine, lost, !!view.about.waiting_for),
-    planned: planned.get(name) ?? null,
-  }));
+  const isAtWork = !!view.about.waiting_for;
+  return Object.entries(view.machines).map(([name, machine]) =>
+    kept({ name, machine, shown: machineState(machine, lost, isAtWork), planned: planned.get(name) ?? null }),
+  );
+}
+
+const lastRows = new WeakMap<Machine, Row>();
+
+/** A row that has not changed stays the same object, so that the page skips it. */
+function kept(row: Row): Row {
+  const last = lastRows.get(row.machine);
+  const isSame =
+    last?.name === row.name &&
+    last.planned === row.planned &&
+    last.shown.mark === row.shown.mark &&
+    last.shown.word === row.shown.word;
+  if (isSame) return last;
+  lastRows.set(row.machine, row);
+  return row;
 }
 
 export function columns(view: View, tray: readonly Proposal[]): Column[] {

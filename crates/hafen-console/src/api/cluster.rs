@@ -45,7 +45,7 @@ pub(crate) async fn picture(State(console): State<Arc<Console>>, user: User) -> 
     let picture = tokio::time::timeout(FIRST_TIMEOUT, first).await;
     let text = "The daemon of this host does not answer";
     let picture = picture.map_err(|_| Refused::new(StatusCode::SERVICE_UNAVAILABLE, "no-answer", text))?;
-    Ok(axum::Json(picture).into_response())
+    Ok(([(CONTENT_TYPE, "application/json")], picture).into_response())
 }
 
 /// The picture as server-sent events: `picture` once, then a `change` with what differs (entries of `hosts`, `machines` and `resources` one by

@@ -1,0 +1,41 @@
+//! One thread for work that needs much memory for a moment.
+//!
+//! The allocator keeps freed memory for the thread that used it. With a thread for each user, each would keep room for a parsed CIB.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::mpsc::{self, Sender};
+
+type Job = Box<dyn FnOnce() + Send>;
+
+/// The thread ends when the last clone is dropped. Callers wait for their job, so the queue holds at most one of each.
+#[derive(Clone)]
+pub(crate) struct Worker(Sender<Job>);
+
+impl Worker {
+    pub(crate) fn start() -> Self {
+        let (sender, jobs) = mpsc::channel::<Job>();
+        std::thread::spawn(move || {
+            jobs.into_iter().for_each(|job| drop(catch_unwind(AssertUnwindSafe(job))))
+        });
+        Self(sender)
+    }
+
+    /// The result of a job; `None` if it panicked.
+    pub(crate) fn run<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> Option<T> {
+        let (sender, result) = mpsc::channel();
+        self.0.send(Box::new(move || drop(sender.send(job())))).ok()?;
+        result.recv().ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_job_that_panics_does_not_stop_the_next() {
+        let worker = Worker::start();
+        assert_eq!(worker.run(|| -> u8 { panic!("on purpose") }), None);
+        assert_eq!(worker.run(|| 1), Some(1));
+    }
+}
