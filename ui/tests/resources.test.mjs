@@ -47,7 +47,7 @@ test('previews name dropped constraints and new risks, and no risk for what is s
   await previews('move shop to host2', 'drops the existing constraint cli-prefer-shop');
   await previews('stop shop', 'Any one host may then fail');
   await previews('standby host2', /If host1 fails then, .*files would not start again/);
-  await previews('maintenance host1', /not assured|would not start again/);
+  await previews('maintenance host1', /reduces protection|would not start again/);
 });
 
 test('an instance shows the rules and events of its clone, and cannot be stopped alone', async () => {
@@ -69,5 +69,10 @@ test('maintenance is named as the reason, and has a button to end it', async () 
   await host('host2').getByText('in maintenance').waitFor();
   await page.getByRole('button', { name: 'End maintenance' }).waitFor();
   await previews('stop shop', 'takes effect when that ends');
+});
+
+test('fencing the host of the console warns that the page will be cut off', async () => {
+  await page.goto(`${url}/tasks/fence/host1`);
+  await page.getByText('This console runs on host1').waitFor();
   assert.deepEqual(faults, []);
 });

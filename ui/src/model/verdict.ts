@@ -63,7 +63,7 @@ export function others(lines: readonly Line[]): string {
 /** Why room on the other hosts is no promise of recovery; empty where it is one. The forecast assumes quorum and working fencing. */
 export function doubtOf(view: View | null, lines: readonly Line[] = []): string {
   if (lines.some(({ kind }) => kind === 'unprotected' || kind === 'left-alone'))
-    return 'Recovery is not assured after this change.';
+    return 'There is room elsewhere, but this change reduces protection.';
   if (!view || lostHosts(view).size) return 'As now: another host is missing already.';
   const isWeak = view.problems.some(({ kind }) => ['not-protected', 'weakness', 'warning'].includes(kind));
   return isWeak ? 'There is room elsewhere, but see the warnings on the board.' : '';

@@ -51,7 +51,8 @@
     return () => (isCurrent = false);
   });
   let press: { name: string; x: number; y: number } | null = null;
-  let hand = $state<HTMLElement | null>(null);
+  /** Where the label of what is dragged is drawn. */
+  let hand = $state('');
 
   /** What the address says: typing in a filter asks for no other machines. */
   const asked = $derived(move?.join() ?? '');
@@ -110,7 +111,7 @@
     }
     if (!moving.isDragged) return;
     const host = hostAt(event);
-    if (hand) hand.style.transform = `translate(${event.clientX + 12}px, ${event.clientY + 12}px)`;
+    hand = `translate(${event.clientX + 12}px, ${event.clientY + 12}px)`;
     moving.point(host ?? moving.over);
   }
 
@@ -202,7 +203,7 @@
     {/if}
   </div>
 {/if}
-{#if moving.isDragged}<div class="flying" bind:this={hand}>{moving.name}</div>{/if}
+{#if moving.isDragged}<div class="flying" style:transform={hand}>{moving.name}</div>{/if}
 
 <section class="last">
   <header>

@@ -100,6 +100,12 @@
         {/if}
       </p>
     </div>
+    {#if name === view.about.host}
+      <p class="danger">
+        This console runs on {name}: the page will be cut off before it can show the result. Use the console of another
+        host.
+      </p>
+    {/if}
     <div class="split even">
       <Evidence {name} {round} bind:found />
       <section>

@@ -58,7 +58,7 @@
   {/if}
   {#if found && !found.place.runs_here && !found.place.obstacles.length && prospect?.answer !== 'no'}
     {#if moving.isDragged}
-      <p><b>Drop {found.shared ? 'them' : 'it'} here.</b></p>
+      <p><b>Drop {found.shared ? 'them' : 'it'} on {column.name}.</b></p>
     {:else}
       <button class={[{ main: moving.over === column.name }]} onclick={() => take(column.name)}>
         Move {found.shared ? found.shared.fit.length : 'it'} here {#if moving.over === column.name}<kbd>Enter</kbd>{/if}
