@@ -17,6 +17,15 @@ test('a machine has a serial port and a screen, wherever it runs', async () => {
     .first()
     .waitFor();
   await isUsable(page);
+  const fits = await lines.evaluate((rows) => {
+    const { right, bottom } = rows.getBoundingClientRect();
+    return (
+      right <= innerWidth &&
+      bottom <= innerHeight &&
+      [...rows.children].every((one) => one.scrollWidth <= one.clientWidth)
+    );
+  });
+  assert.ok(fits, 'no column or line of the terminal is cut off');
 
   const title = await page.getByRole('heading', { name: /vm1 runs on/ }).innerText();
   const to = title.includes('host2') ? 'host3' : 'host2';
