@@ -380,3 +380,9 @@ fn full_keyboard_and_touch() {
 fn full_interruptions_lose_nothing() {
     pages::with_guests("tests/interruptions.test.mjs");
 }
+
+/// The report of `./dev bench console`. It fails if one of a hundred pages is not served, but not if a goal is missed.
+#[test]
+fn full_figures() {
+    pages::with_a_large_cluster("tests/figures.mjs");
+}

@@ -68,7 +68,7 @@ fn a_large_cluster_is_small_to_send_and_to_draw() {
     with_a_large_cluster("tests/large.test.mjs");
 }
 
-fn with_a_large_cluster(tests: &str) {
+pub(crate) fn with_a_large_cluster(tests: &str) {
     if !has_browser() {
         return;
     }
@@ -76,13 +76,6 @@ fn with_a_large_cluster(tests: &str) {
     let socket = large::listen(folder.path());
     let console = Console::of(&folder.path().join("accounts"), |command| command.env("HAFEN_SOCKET", socket));
     browse(tests, &console, ("TRIGGER", &folder.path().join("trigger")));
-}
-
-/// The report of `./dev bench console`.
-#[test]
-#[ignore = "a measurement"]
-fn figures() {
-    with_a_large_cluster("tests/figures.mjs");
 }
 
 #[test]
