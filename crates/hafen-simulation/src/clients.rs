@@ -92,6 +92,8 @@ pub struct Pending {
 pub struct Clients {
     dice: Dice,
     overrides: bool,
+    /// Whether most of their changes move something.
+    restless: bool,
     next_request: u64,
     /// What is known of each key.
     pub ledger: BTreeMap<Key, Knowledge>,
@@ -110,10 +112,11 @@ pub struct Clients {
 
 impl Clients {
     /// Clients that draw from that stream, and override a missing quorum now and then or never.
-    pub fn new(dice: Dice, overrides: bool) -> Clients {
+    pub fn new(dice: Dice, overrides: bool, restless: bool) -> Clients {
         Clients {
             dice,
             overrides,
+            restless,
             next_request: 1,
             ledger: BTreeMap::new(),
             pending: BTreeMap::new(),
@@ -135,7 +138,9 @@ impl Clients {
         now_us: u64,
     ) -> Option<(u64, Request)> {
         let node = uname(u32::try_from(self.dice.within(bounds(1, u64::from(hosts)))).unwrap_or(1));
-        let kinds = [("marker", 10), ("standby", 2), ("move", 3), ("role", 2), ("create", 2), ("delete", 2)];
+        let (markers, moves) = if self.restless { (4, 12) } else { (10, 3) };
+        let kinds =
+            [("marker", markers), ("standby", 2), ("move", moves), ("role", 2), ("create", 2), ("delete", 2)];
         let kind = self.dice.pick_weighted(&kinds)?;
         let resource = self.dice.pick(movable).cloned();
         let (key, value, edit) = match kind {

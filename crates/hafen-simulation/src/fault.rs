@@ -121,6 +121,9 @@ pub const AIM_PATIENCE_MS: u64 = 90_000;
 /// How many faults a run has.
 pub const FAULTS: Bounds = bounds(21, 34);
 
+/// How many kinds of faults are drawn for a storm.
+const STORM_KINDS: Bounds = bounds(3, 8);
+
 /// The kinds with the weights with which they are drawn, and how long each lasts in milliseconds.
 const KINDS: &[(FaultKind, u64, Bounds)] = &[
     (FaultKind::DaemonKilled, 14, bounds(100, 45_000)),
@@ -233,15 +236,33 @@ impl Exposed {
     }
 }
 
+/// The kinds of faults that a run draws from.
+#[derive(Debug, Clone)]
+pub struct Kinds {
+    /// Places in `KINDS`, with their weights.
+    weights: Vec<(usize, u64)>,
+    fencing: bool,
+}
+
+impl Kinds {
+    /// All that can strike a cluster.
+    pub fn all(exposed: Exposed) -> Kinds {
+        let possible = KINDS.iter().enumerate().filter(|(_, (kind, ..))| exposed.to(*kind));
+        let weights = possible.map(|(index, &(_, weight, _))| (index, weight)).collect();
+        Kinds { weights, fencing: exposed.fencing }
+    }
+
+    /// A few of them. Among all kinds, the three that break a cluster together seldom meet.
+    pub fn few(self, dice: &mut Dice) -> Kinds {
+        let picks = (0..dice.within(STORM_KINDS)).filter_map(|_| dice.pick_weighted(&self.weights));
+        Kinds { weights: picks.map(|index| (index, KINDS[index].1)).collect(), fencing: self.fencing }
+    }
+}
+
 impl Fault {
-    fn draw(at_ms: u64, exposed: Exposed, dice: &mut Dice) -> Fault {
-        let fencing = exposed.fencing;
-        let weights: Vec<(usize, u64)> = KINDS
-            .iter()
-            .enumerate()
-            .map(|(index, &(kind, weight, _))| (index, if exposed.to(kind) { weight } else { 0 }))
-            .collect();
-        let index = dice.pick_weighted(&weights).unwrap_or(0);
+    fn draw(at_ms: u64, kinds: &Kinds, dice: &mut Dice) -> Fault {
+        let fencing = kinds.fencing;
+        let index = dice.pick_weighted(&kinds.weights).unwrap_or(0);
         let (kind, _, lasting) = KINDS[index];
         let aim = dice.pick_weighted(kind.aims()).unwrap_or(Aim::Anyone);
         let aim =
@@ -252,7 +273,7 @@ impl Fault {
 
 /// Draws the faults of a run between two simulated times, in the order of their times. Some come in bursts: a fault
 /// in the middle of what another one set off is where clusters break.
-pub fn draw(from_ms: u64, to_ms: u64, exposed: Exposed, dice: &mut Dice) -> Vec<Fault> {
+pub fn draw(from_ms: u64, to_ms: u64, kinds: &Kinds, dice: &mut Dice) -> Vec<Fault> {
     let count = dice.within(FAULTS);
     let mut faults: Vec<Fault> = Vec::new();
     let mut previous_ms = from_ms;
@@ -261,7 +282,7 @@ pub fn draw(from_ms: u64, to_ms: u64, exposed: Exposed, dice: &mut Dice) -> Vec<
         let soon = bounds(previous_ms, (previous_ms + 25_000).min(to_ms));
         let at_ms = dice.within(if burst { soon } else { bounds(from_ms, to_ms) });
         previous_ms = at_ms;
-        faults.push(Fault::draw(at_ms, exposed, dice));
+        faults.push(Fault::draw(at_ms, kinds, dice));
     }
     faults.sort_by_key(|fault| fault.at_ms);
     faults

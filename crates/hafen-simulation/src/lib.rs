@@ -20,6 +20,7 @@ pub mod invariants;
 pub mod mutant;
 pub mod options;
 pub mod runner;
+pub mod seed;
 pub mod sharing;
 pub mod shrink;
 pub mod situations;

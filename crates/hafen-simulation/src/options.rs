@@ -5,7 +5,8 @@ use std::fmt;
 use crate::configuration::fencing::Fencing;
 use crate::configuration::{self, Configuration};
 use crate::dice::{Bounds, Dice, bounds};
-use crate::fault::{self, Aim, Exposed, Fault, FaultKind};
+use crate::fault::{self, Aim, Exposed, Fault, FaultKind, Kinds};
+use crate::seed::Seed;
 use crate::votequorum::QuorumSettings;
 
 /// How many hosts a cluster has.
@@ -14,14 +15,22 @@ pub const HOSTS: Bounds = bounds(2, 8);
 pub const JOINING_AT_MOST: u32 = 2;
 /// When the first fault may come, in simulated milliseconds.
 pub const CALM_START_MS: u64 = 90_000;
-/// When the last fault may come, in simulated milliseconds.
+/// So long before all faults end the last one may come, in milliseconds.
+const LAST_FAULT_MS: u64 = 120_000;
+/// When all faults end, unless it is a storm, in simulated milliseconds.
 pub const FAULTS_UNTIL_MS: u64 = 60 * 60_000;
 /// After this time without faults the cluster must have settled, in milliseconds.
 pub const SETTLES_WITHIN_MS: u64 = 10 * 60_000;
 /// For this time it must stay so, in milliseconds.
 pub const STAYS_SETTLED_MS: u64 = 3 * 60_000;
 /// How often a client changes something, in milliseconds.
-pub const CLIENT_EVERY_MS: Bounds = bounds(5_000, 60_000);
+const CLIENT_EVERY_MS: Bounds = bounds(5_000, 60_000);
+/// How many hosts a cluster has in a storm.
+const STORM_HOSTS: Bounds = bounds(2, 5);
+/// How long a storm lasts, in milliseconds.
+const STORM_MS: Bounds = bounds(4 * 60_000, 15 * 60_000);
+/// How often a client changes something in a storm, in milliseconds.
+const STORM_CLIENT_EVERY_MS: Bounds = bounds(1_000, 20_000);
 /// How long a host needs from power to its daemon, in milliseconds.
 pub const BOOT_MS: Bounds = bounds(8_000, 45_000);
 /// How long an operator lets a host lie that was fenced with `off`, in milliseconds.
@@ -35,7 +44,7 @@ pub const SLOW_DISK_US: Bounds = bounds(20_000, 2_500_000);
 #[derive(Debug, Clone)]
 pub struct Options {
     /// The seed.
-    pub seed: u64,
+    pub seed: Seed,
     /// How many hosts, numbered from 1.
     pub hosts: u32,
     /// `daemon-restart-timeout`.
@@ -71,9 +80,10 @@ pub struct Moment {
 
 impl Options {
     /// Draws the options of a seed.
-    pub fn draw(seed: u64) -> Options {
+    pub fn draw(seed: impl Into<Seed>) -> Options {
+        let Seed { storm, number: seed } = seed.into();
         let mut dice = Dice::new(seed, "options");
-        let hosts = u32::try_from(dice.within(HOSTS)).unwrap_or(3);
+        let hosts = u32::try_from(dice.within(if storm { STORM_HOSTS } else { HOSTS })).unwrap_or(3);
         let fencing = dice.chance(880);
         let overrides = dice.chance(100);
         let daemon_restart_timeout_ms = 20_000;
@@ -88,12 +98,15 @@ impl Options {
         let configuration = configuration::draw(hosts, at_most, how, &mut Dice::new(seed, "configuration"));
         let exposed =
             Exposed { fencing, device: fencing && how != Fencing::Watchdogs, quorum_device: quorum.device };
-        let until_ms = FAULTS_UNTIL_MS - 120_000;
-        let mut faults = fault::draw(CALM_START_MS, until_ms, exposed, &mut Dice::new(seed, "faults"));
+        let until_ms =
+            if storm { CALM_START_MS + dice.within(STORM_MS) } else { FAULTS_UNTIL_MS - LAST_FAULT_MS };
+        let kinds = Kinds::all(exposed);
+        let kinds = if storm { kinds.few(&mut dice) } else { kinds };
+        let mut faults = fault::draw(CALM_START_MS, until_ms, &kinds, &mut Dice::new(seed, "faults"));
         faults.extend(fault::draw_maintenance(CALM_START_MS, until_ms, &mut Dice::new(seed, "maintenance")));
         faults.sort_by_key(|fault| fault.at_ms);
         Options {
-            seed,
+            seed: Seed { storm, number: seed },
             hosts,
             daemon_restart_timeout_ms,
             startup_wait_ms,
@@ -101,7 +114,7 @@ impl Options {
             quorum,
             configuration,
             faults,
-            faults_until_ms: FAULTS_UNTIL_MS,
+            faults_until_ms: until_ms + LAST_FAULT_MS,
             clients: true,
             chance: 0,
             moment: None,
@@ -134,7 +147,13 @@ impl Options {
 
     /// From what the dice of the run itself are seeded.
     pub fn run_seed(&self) -> u64 {
-        if self.chance == 0 { self.seed } else { Dice::new(self.seed ^ self.chance << 32, "chance").number() }
+        let seed = self.seed.number;
+        if self.chance == 0 { seed } else { Dice::new(seed ^ self.chance << 32, "chance").number() }
+    }
+
+    /// How often a client changes something, in milliseconds.
+    pub fn client_every_ms(&self) -> Bounds {
+        if self.seed.storm { STORM_CLIENT_EVERY_MS } else { CLIENT_EVERY_MS }
     }
 
     /// The highest number that a host may have.

@@ -10,6 +10,7 @@ use crate::double_shoot::{self, Duel};
 use crate::invariants::{Invariant, PANIC, Violation};
 use crate::mutant::Mutant;
 use crate::options::Options;
+use crate::seed::Seed;
 use crate::situations::{SITUATIONS, Table};
 use crate::story::promise;
 pub use crate::world::Report;
@@ -42,7 +43,7 @@ pub struct Summary {
 }
 
 /// Plays one seed.
-pub fn run_seed(seed: u64, mutant: Option<Mutant>, keep_all: bool) -> Report {
+pub fn run_seed(seed: impl Into<Seed>, mutant: Option<Mutant>, keep_all: bool) -> Report {
     play(Options::draw(seed), mutant, keep_all, None)
 }
 
@@ -60,23 +61,10 @@ pub fn play(options: Options, mutant: Option<Mutant>, keep_all: bool, until_ms: 
     report
 }
 
-/// Plays seeds `first` to `first + count - 1`; see `run_these`.
-pub fn run_seeds(
-    first: u64,
-    count: u64,
-    threads: usize,
-    mutant: Option<Mutant>,
-    enough: usize,
-    progress: &(dyn Fn(u64, &Report) + Sync),
-) -> Summary {
-    let seeds: Vec<u64> = (first..first + count).collect();
-    run_these(&seeds, threads, mutant, enough, progress)
-}
-
 /// Plays seeds on `threads` threads. Ends early once `enough` runs have failed. After each run `progress` is told how many
 /// there were.
 pub fn run_these(
-    seeds: &[u64],
+    seeds: &[Seed],
     threads: usize,
     mutant: Option<Mutant>,
     enough: usize,
@@ -168,13 +156,13 @@ pub fn run_duels(
 }
 
 /// The command that plays a seed again.
-pub fn replay_command(seed: u64, mutant: Option<Mutant>) -> String {
+pub fn replay_command(seed: Seed, mutant: Option<Mutant>) -> String {
     let mutant = mutant.map_or(String::new(), |mutant| format!(" --mutant {mutant}"));
     format!("./dev simulate --seeds 1 --first {seed}{mutant}")
 }
 
 /// The command that plays a part of a seed again.
-pub fn replay_cut_command(seed: u64, mutant: Option<Mutant>, cut: &Cut) -> String {
+pub fn replay_cut_command(seed: Seed, mutant: Option<Mutant>, cut: &Cut) -> String {
     let cut = if cut.is_empty() { String::new() } else { format!(" --cut {cut}") };
     format!("{}{cut}", replay_command(seed, mutant))
 }

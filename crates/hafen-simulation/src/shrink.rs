@@ -10,6 +10,7 @@ use crate::invariants::Violation;
 use crate::mutant::Mutant;
 use crate::options::Options;
 use crate::runner::{Report, play};
+use crate::seed::Seed;
 
 /// So many runs are tried at most.
 pub const RUNS_MAXIMUM: u64 = 1_000;
@@ -46,7 +47,7 @@ struct Search {
 }
 
 /// Shrinks the run of a seed that failed. Nothing, if it does not fail.
-pub fn shrink(seed: u64, mutant: Option<Mutant>) -> Option<Shrunk> {
+pub fn shrink(seed: impl Into<Seed>, mutant: Option<Mutant>) -> Option<Shrunk> {
     let drawn = Options::draw(seed);
     let failed = play(drawn.clone(), mutant, false, None);
     let wanted = failed.violation?;

@@ -8,6 +8,7 @@ mod disk;
 mod faults;
 mod fencing;
 mod hang;
+mod happening;
 mod hosts;
 mod links;
 mod maintenance;
@@ -24,12 +25,11 @@ use std::fmt;
 
 use hafen_cib::Cib;
 use hafen_node::Input;
-use hafen_protocol::client::Advice;
-use hafen_protocol::message::OperationResult;
 use hafen_protocol::sequencer::{Output as NetworkOutput, Sequencer};
-use hafen_protocol::view::{RingId, ViewId};
-use hafen_protocol::{HostId, Incarnation, MemberId, Now};
+use hafen_protocol::view::ViewId;
+use hafen_protocol::{HostId, Now};
 
+use self::happening::Happening;
 use crate::agents::Agents;
 use crate::clients::Clients;
 use crate::configuration::uname;
@@ -43,6 +43,7 @@ use crate::invariants::same_order_same_state::Observed;
 use crate::invariants::{Invariant, Violation};
 use crate::mutant::Mutant;
 use crate::options::{Options, SETTLES_WITHIN_MS, STAYS_SETTLED_MS};
+use crate::seed::Seed;
 use crate::situations::{Situation, Table};
 use crate::story::{self, Story};
 use crate::trace::Trace;
@@ -55,97 +56,6 @@ pub const HAPPENINGS_MAXIMUM: u64 = 20_000_000;
 
 /// How many inputs of the scheduler are kept.
 const INPUTS_MAXIMUM: usize = 6;
-
-/// What happens at some time. What concerns a run of a daemon, or a boot, names it, and is void after its end.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Happening {
-    /// The network has something due.
-    Network,
-    /// A node's time-out is due.
-    Wake(HostId, Incarnation),
-    /// The disk has carried out the first effect in a daemon's queue.
-    EffectEnds(HostId, Incarnation),
-    /// A daemon connects to its executor.
-    Connect(HostId, Incarnation),
-    /// A daemon's engine of the bus is back.
-    Attach(HostId, Incarnation),
-    /// A host has booted.
-    Booted(HostId, u64),
-    /// A daemon starts.
-    DaemonStarts(HostId, u64),
-    /// A new executor takes over.
-    ExecutorStarts(HostId, u64),
-    /// What an operation does takes hold.
-    OperationHolds(HostId, u64, u64),
-    /// An operation ends.
-    OperationEnds(HostId, u64, u64),
-    /// A result that was held back reaches its daemon (a mutant).
-    ResultArrives(MemberId, Box<OperationResult>),
-    /// A recurring operation is due again.
-    Recurs(HostId, u64, u64),
-    /// The delay before a fencing is over.
-    FencingBegins(u64),
-    /// A fence device does what it was asked.
-    DeviceHolds(fencing::Request),
-    /// A fence device answers.
-    DeviceAnswers(fencing::Request),
-    /// A host's watchdog resets it, unless it is fed.
-    WatchdogExpires(HostId, u64),
-    /// A host that lost quorum at that time must have stopped what it runs.
-    MustHaveStopped(HostId, u64, u64),
-    /// A host that was reset comes back.
-    ComesBack(HostId),
-    /// Somebody gives a host its power back, if it has none.
-    PowerOn(HostId),
-    /// A fault is armed.
-    FaultArmed(usize),
-    /// An aimed fault has waited long enough.
-    PatienceEnds(usize),
-    /// A fault ends.
-    FaultEnds(usize),
-    /// A host is stopped in maintenance mode, and its daemon starts again after so many milliseconds.
-    StoppedInMaintenance(HostId, u64),
-    /// Maintenance mode is to end.
-    MaintenanceEnds,
-    /// A client does something.
-    Client,
-    /// A client goes away without waiting for its answer.
-    ClientGone(MemberId, u64),
-    /// All faults end, whatever they are.
-    Quiet,
-    /// A daemon is told of the quorum of a ring.
-    QuorumTold(MemberId, RingId),
-    /// The server of the quorum device decides, unless something changed since it began to.
-    DeviceDecides(u64),
-    /// The ring of a host forms again, as long as a fault lasts.
-    RingReforms(usize),
-    /// A host's Corosync starts again.
-    CorosyncStarts(HostId, u64),
-    /// The operator looks at the status.
-    OperatorLooks,
-    /// The operator looks at the status, in a hurry.
-    OperatorHurries,
-    /// Another operator says that a host is off which runs.
-    OperatorErrs,
-    /// No fence device contradicts an operator's word.
-    WordCounts(MemberId, Advice),
-    /// A host reads the node list as it is now.
-    ListReloads(HostId),
-    /// A host that was to leave for good has not left in time.
-    RemovalEnds(HostId),
-    /// A host that has left for good is taken away.
-    HostGone(HostId),
-    /// A daemon that hung goes on.
-    DaemonGoesOn(HostId, Incarnation),
-    /// A daemon hangs for too long.
-    HungDaemonEnds(HostId, Incarnation),
-    /// From now on the cluster must be settled.
-    Settled,
-    /// Look whether it still is.
-    StillSettled,
-    /// The run is over.
-    End,
-}
 
 /// The whole world of one run.
 pub struct World {
@@ -207,7 +117,7 @@ pub struct World {
 #[derive(Debug)]
 pub struct Report {
     /// The seed.
-    pub seed: u64,
+    pub seed: Seed,
     /// What did not hold, if anything.
     pub violation: Option<Violation>,
     /// What was reached.
@@ -265,7 +175,7 @@ impl World {
             fencings: BTreeMap::new(),
             fencing_number: 0,
             shot: Vec::new(),
-            clients: Clients::new(Dice::new(seed, "clients"), options.overrides),
+            clients: Clients::new(Dice::new(seed, "clients"), options.overrides, options.seed.storm),
             armed: BTreeSet::new(),
             active: BTreeMap::new(),
             struck: 0,

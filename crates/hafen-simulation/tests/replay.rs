@@ -33,7 +33,7 @@ fn a_seed_is_at_least_an_hour_and_twenty_faults() {
 
 #[test]
 fn a_failed_seed_says_how_to_play_it_again() {
-    assert_eq!(replay_command(42, None), "./dev simulate --seeds 1 --first 42");
+    assert_eq!(replay_command(42.into(), None), "./dev simulate --seeds 1 --first 42");
     let mut report = run_seed(2, None, false);
     report.tail.truncate(10);
     assert!(describe(&report, None, 10).contains("./dev simulate --seeds 1 --first 2"));

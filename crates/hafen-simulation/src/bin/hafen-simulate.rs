@@ -14,6 +14,7 @@ use hafen_simulation::failed_before::failed_before;
 use hafen_simulation::mutant::{MUTANTS, Mutant};
 use hafen_simulation::options::Options;
 use hafen_simulation::runner;
+use hafen_simulation::seed::Seed;
 use hafen_simulation::shrink::shrink;
 
 /// So many lines of a failed seed's log are printed where no story is told.
@@ -30,9 +31,9 @@ struct Arguments {
     /// How many seeds to play.
     #[arg(long, default_value_t = 500)]
     seeds: u64,
-    /// The first seed.
-    #[arg(long, default_value_t = 1)]
-    first: u64,
+    /// The first seed: a number, or storm-NUMBER for storms (a few kinds of faults, again and again within minutes).
+    #[arg(long, default_value = "1")]
+    first: Seed,
     /// Threads; as many as there are cores when not given.
     #[arg(long)]
     threads: Option<usize>,
@@ -88,11 +89,11 @@ fn main() -> ExitCode {
     let threads = arguments.threads.unwrap_or(cores);
     let began = Instant::now();
     let terminal = std::io::stderr().is_terminal();
-    let mut seeds: BTreeSet<u64> = (arguments.first..arguments.first + arguments.seeds).collect();
+    let mut seeds: BTreeSet<Seed> = arguments.first.range(arguments.seeds).collect();
     if arguments.failed_before {
         seeds.extend(failed_before().map(|(seed, _)| seed));
     }
-    let seeds: Vec<u64> = seeds.into_iter().collect();
+    let seeds: Vec<Seed> = seeds.into_iter().collect();
     let progress = |runs: u64, report: &runner::Report| {
         if terminal || runs.is_multiple_of(100) || report.violation.is_some() {
             let word = report.violation.as_ref().map_or("", |_| " FAILED");
@@ -110,7 +111,8 @@ fn main() -> ExitCode {
         }
     }
     print_summary(&summary, began);
-    let judged = summary.runs >= runner::REACHED_SEEDS && arguments.mutant.is_none();
+    let judged =
+        summary.runs >= runner::REACHED_SEEDS && arguments.mutant.is_none() && !arguments.first.storm;
     let seldom = if judged { summary.too_seldom() } else { Vec::new() };
     for (situation, count) in &seldom {
         println!("reached too seldom ({count} times in {} seeds): {situation}", summary.runs);
@@ -118,7 +120,7 @@ fn main() -> ExitCode {
     if summary.failures.is_empty() && seldom.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn tell_shrunk(seed: u64, mutant: Option<Mutant>) {
+fn tell_shrunk(seed: Seed, mutant: Option<Mutant>) {
     eprintln!("looking for a smaller run that fails as seed {seed} does");
     let Some(shrunk) = shrink(seed, mutant) else { return };
     println!("the smallest of {} runs that fail in the same way:", shrunk.runs);
@@ -129,12 +131,12 @@ fn play_duels(arguments: &Arguments) -> ExitCode {
     let delay_ms = (!arguments.no_delay).then_some(double_shoot::DELAY_MS);
     let tell = |report: &runner::Report, lines| {
         print!("{}", runner::describe(report, None, lines));
-        println!("that is: {}", double_shoot::replay_command(report.seed, delay_ms));
+        println!("that is: {}", double_shoot::replay_command(report.seed.number, delay_ms));
     };
     if arguments.log {
         let mut good = true;
-        for seed in arguments.first..arguments.first + arguments.seeds {
-            let (duel, report) = double_shoot::play(seed, delay_ms, true);
+        for seed in arguments.first.range(arguments.seeds) {
+            let (duel, report) = double_shoot::play(seed.number, delay_ms, true);
             tell(&report, usize::MAX);
             println!("{duel:?}");
             good &= report.violation.is_none();
@@ -145,7 +147,7 @@ fn play_duels(arguments: &Arguments) -> ExitCode {
     let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
     let threads = arguments.threads.unwrap_or(cores);
     let (outcomes, failures) =
-        runner::run_duels(arguments.first, arguments.seeds, threads, delay_ms, arguments.failures);
+        runner::run_duels(arguments.first.number, arguments.seeds, threads, delay_ms, arguments.failures);
     for report in &failures {
         tell(report, arguments.tail.unwrap_or(TAIL_LINES));
     }
@@ -165,7 +167,7 @@ fn play_duels(arguments: &Arguments) -> ExitCode {
 
 fn play_aloud(arguments: &Arguments) -> ExitCode {
     let mut good = true;
-    for seed in arguments.first..arguments.first + arguments.seeds {
+    for seed in arguments.first.range(arguments.seeds) {
         let cut = arguments.cut.clone().unwrap_or_default();
         let report = runner::play(cut.apply(Options::draw(seed)), arguments.mutant, true, None);
         if arguments.log {

@@ -35,8 +35,9 @@ impl World {
             return;
         }
         // This member may lag behind others of its view: what they have acknowledged in it comes later here.
-        let view = self.hosts.get(&member.host).and_then(|host| host.daemon.as_ref()?.view.as_ref());
-        let Some(&began_us) = view.and_then(|view| self.views.get(&view.id())) else { return };
+        let Some(&began_us) = self.view_of(member.host).and_then(|view| self.views.get(&view)) else {
+            return;
+        };
         self.check_survival(member.host, began_us);
     }
 

@@ -6,7 +6,6 @@ use hafen_protocol::MemberId;
 use super::{Happening, World};
 use crate::clients::describe_value;
 use crate::dice::bounds;
-use crate::options::CLIENT_EVERY_MS;
 
 /// How often clients look whether a standby is left over, when nothing else is to do, in milliseconds.
 const LEFTOVERS_EVERY_MS: u64 = 10_000;
@@ -14,7 +13,8 @@ const LEFTOVERS_EVERY_MS: u64 = 10_000;
 impl World {
     /// A client asks for a change at some daemon.
     pub(super) fn client_acts(&mut self) {
-        let ms = if self.quiet { LEFTOVERS_EVERY_MS } else { self.dice.within(CLIENT_EVERY_MS) };
+        let ms =
+            if self.quiet { LEFTOVERS_EVERY_MS } else { self.dice.within(self.options.client_every_ms()) };
         self.after_ms(ms, Happening::Client);
         let daemons: Vec<MemberId> = self.hosts.values().filter_map(|host| host.member()).collect();
         let Some(&to) = self.dice.pick(&daemons) else { return };

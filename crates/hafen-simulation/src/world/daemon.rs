@@ -25,7 +25,7 @@ impl World {
     pub(super) fn daemon_starts(&mut self, id: HostId, boot: u64) {
         let now = self.now_of(id);
         let settings = self.settings(id);
-        let (now_us, cluster_seed) = (self.now_us, self.options.seed);
+        let (now_us, cluster_seed) = (self.now_us, self.options.seed.number);
         let Some(host) = self.hosts.get_mut(&id) else { return };
         if !host.booted || host.boot != boot || host.daemon.is_some() {
             return;
@@ -48,6 +48,7 @@ impl World {
         let busy = host.executor.flights().any(|flight| flight.order.interval_ms == 0);
         host.daemon = Some(Daemon::new(node, incarnation, now_us));
         self.note(Some(id), format_args!("daemon starts, run {}", incarnation.0));
+        self.disturbed(id);
         if busy {
             self.reach(Situation::DaemonBackBeforeOperationEnded);
         }
