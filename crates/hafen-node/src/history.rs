@@ -215,6 +215,11 @@ pub fn may_be_active(history: &CopyOnChange<ResourceHistory>) -> bool {
     is_active(history) || history.pending.values().any(|order| order.interval_ms == 0 && starts(order))
 }
 
+/// Whether any resource may be active on the host, or may have arrived there.
+pub(crate) fn may_run_something(status: &HostStatus) -> bool {
+    status.resources.values().any(may_be_active) || !status.arriving.is_empty()
+}
+
 /// Whether the last word on the resource is that it does not run on the host. A probe that failed says nothing.
 #[must_use]
 pub fn is_found_stopped(history: &ResourceHistory) -> bool {
@@ -439,15 +444,16 @@ fn forget_migration(history: &mut ResourceHistory, task: &str) {
     history.operations.retain(|id, record| record.task != task || id.ends_with("_last_failure_0"));
 }
 
-/// A resource was started or stopped on a host that it had migrated to: that counts, and not what another host remembers of
+/// A resource was started anywhere, or stopped on a host that it had migrated to: that counts, and not what another host remembers of
 /// having sent it there, where it was looked for since. Kept, the record would have the resource restarted for ever.
-pub fn forget_departure(status: &mut HostStatus, resource: &str, target: &str) {
+pub fn forget_departure(status: &mut HostStatus, resource: &str, stopped_on: Option<&str>) {
     let Some(history) = status.resources.get(resource) else { return };
     let last = history.operations.get(&format!("{resource}_last_0"));
     let Some(found) = last.filter(|last| last.task == "monitor" && last.rc == RC_NOT_RUNNING) else { return };
     let found = found.call_id;
     let is_over = |record: &OperationRecord| {
-        let went_there = record.migration.as_ref().is_some_and(|(_, to)| to == target);
+        let went_there =
+            record.migration.as_ref().is_some_and(|(_, to)| stopped_on.is_none_or(|host| to == host));
         record.task == "migrate_to" && went_there && record.call_id < found
     };
     if history.operations.values().any(is_over)

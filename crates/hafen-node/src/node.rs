@@ -36,6 +36,7 @@ mod requests;
 mod solo;
 mod starts;
 mod view;
+mod witness;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -55,6 +56,9 @@ use crate::store::Store;
 use crate::testing::Mistake;
 
 pub use local::Checkpoint;
+
+/// How long a node sleeps at least after the bus had no room for a message, in milliseconds.
+const SEND_AGAIN_MS: u64 = 100;
 
 /// One member of a cluster.
 pub struct Node {
@@ -78,6 +82,10 @@ pub struct Node {
     nodelist: Option<BTreeMap<HostId, String>>,
     /// Absent hosts without which an operator has the cluster go on: their votes are not expected.
     gone_for_good: BTreeSet<HostId>,
+    /// Whether this member can tell that absent hosts are still off.
+    witness: witness::Witness,
+    /// When the bus last had no room for a message, on the monotonic clock.
+    refused_at: Option<u64>,
     /// What was lost, while there is no bus.
     lost: Option<solo::LostBus>,
     /// How often this host went on alone.
@@ -94,8 +102,8 @@ pub struct Node {
     foreigners: BTreeMap<HostId, u32>,
     /// When a member that could not greet gives up, on the monotonic clock.
     greet_by: Option<u64>,
-    /// When a member whose copy does not come begins anew, on the monotonic clock.
-    copied_by: Option<u64>,
+    /// Since when this member waits for a copy, on the monotonic clock.
+    copying_since: Option<u64>,
     /// False after the replicas were found to differ: then a full copy is needed.
     complete: bool,
     store: Store,
@@ -154,6 +162,8 @@ impl Node {
             met_majority: false,
             nodelist: None,
             gone_for_good: BTreeSet::new(),
+            witness: witness::Witness::default(),
+            refused_at: None,
             lost: None,
             alone_views: 0,
             greeting_wait: greeting::GreetingWait::default(),
@@ -162,7 +172,7 @@ impl Node {
             pulse: pulse::Pulse::default(),
             foreigners: BTreeMap::new(),
             greet_by: None,
-            copied_by: None,
+            copying_since: None,
             complete: !recovered.damaged,
             store,
             disk: disk::Disk::default(),
@@ -230,10 +240,14 @@ impl Node {
         let Some(view) = &self.membership.view else { return false };
         let sent = self.transport.send(message, view.id()).is_ok();
         self.membership.unheard_orders += usize::from(sent && message.is_order());
+        if !sent {
+            self.refused_at = Some(self.now.monotonic_ms);
+        }
         sent
     }
 
     fn bus(&mut self, delivery: Delivery) {
+        self.note_quorum_until_now();
         match delivery {
             Delivery::View(view) => self.view_changed(view),
             Delivery::Quorum { ring, quorate } => {
@@ -330,13 +344,15 @@ impl Machine for Node {
     fn poll_timeout(&self) -> Option<u64> {
         let own = [self.store.poll_timeout(), self.plan_timeout(), self.requests_timeout(), self.greet_by];
         let waits = [
-            self.copied_by,
+            self.copy_timeout(),
             self.alone_timeout(),
             self.greeting_wait_timeout(),
             self.damping_timeout(),
             self.pulse_timeout(),
         ];
-        own.into_iter().chain(waits).flatten().min()
+        let due = own.into_iter().chain(waits).flatten().min()?;
+        // What could not be sent stays due.
+        Some(self.refused_at.map_or(due, |at| due.max(at + SEND_AGAIN_MS)))
     }
 }
 

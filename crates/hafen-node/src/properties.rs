@@ -29,6 +29,11 @@ pub(crate) struct Properties {
 }
 
 impl Properties {
+    /// Whether hosts go on without quorum as they do with it.
+    pub(crate) fn ignores_quorum(&self) -> bool {
+        self.no_quorum_policy.as_deref() == Some("ignore")
+    }
+
     /// What a configuration says.
     pub(crate) fn of(cib: &Cib) -> Properties {
         let restart_timeout = cib.configured_property("daemon-restart-timeout");

@@ -1,6 +1,7 @@
 //! The replicated state: what every synchronised member of a view has alike, changed only by ordered messages.
 
 mod alarms;
+mod arrivals;
 mod configuration;
 mod fence_records;
 mod merging;
@@ -12,12 +13,13 @@ use std::sync::Arc;
 
 use hafen_cib::Cib;
 use hafen_protocol::message::{
-    Alarm, Change, Execute, FenceResult, FenceStart, Hello, HostChange, HostStatus, Lineage, OperationRecord,
-    OperationResult, ProofLevel,
+    Alarm, Change, FenceResult, FenceStart, Hello, HostChange, HostStatus, Lineage, OperationResult,
+    ProofLevel,
 };
 use hafen_protocol::{HostId, Incarnation, MemberId, View};
 use serde::{Deserialize, Serialize};
 
+pub use arrivals::{Arrival, Arrivals};
 pub use configuration::{Configuration, Follow};
 
 use crate::events::Loss;
@@ -68,6 +70,9 @@ pub struct HostRecord {
     /// The sequence of the last ring in which this was heard: in two parts of a cluster, the higher one is newer.
     #[serde(default)]
     pub heard_in: u64,
+    /// It was out of sight since it last told what it runs: others may have had it start anything.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub outdated: bool,
 }
 
 impl HostRecord {
@@ -81,6 +86,7 @@ impl HostRecord {
             state,
             status: HostStatus::default(),
             heard_in: 0,
+            outdated: false,
         }
     }
 
@@ -97,17 +103,6 @@ pub struct FenceEntry {
     pub start: FenceStart,
     /// How it ended.
     pub result: FenceResult,
-}
-
-/// A resource that may have arrived on a host, which the host itself may have forgotten with its daemon.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Arrival {
-    /// The order to the migration's source.
-    pub order: Execute,
-    /// The boot of the target.
-    pub boot_id: String,
-    /// What was on record for the resource at the target: another record tells how it went.
-    pub operations: BTreeMap<String, OperationRecord>,
 }
 
 /// The part of the state that neither the configuration nor the members' own words carry; it travels in a copy.
@@ -128,9 +123,6 @@ pub struct Shared {
     /// Whether this cluster has planned since its start.
     pub seasoned: bool,
 }
-
-/// By host and resource.
-pub type Arrivals = BTreeMap<HostId, BTreeMap<String, Arrival>>;
 
 /// Why a change did not apply.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -226,9 +218,11 @@ impl Replica {
     pub fn install(&mut self, cib: Cib, lineage: Lineage, shared: Shared) {
         self.configuration = Configuration::of(cib);
         self.lineage = lineage;
-        // A host that was removed meanwhile is known to neither.
+        // A host that was removed meanwhile, or has not joined yet, is known to neither.
         let known = |host: &HostId| shared.configured.contains_key(host) || shared.absent.contains_key(host);
-        self.hosts.retain(|host, record| known(host) || record.is_present());
+        let has_greeted =
+            |record: &HostRecord| matches!(record.state, HostState::Joining | HostState::Member);
+        self.hosts.retain(|host, record| known(host) || has_greeted(record));
         self.configured = shared.configured;
         self.hosts.extend(shared.absent);
         self.carry_arrivals(shared.arriving);
@@ -244,6 +238,7 @@ impl Replica {
         self.ring = view.ring.sequence;
         let were_in_ring = std::mem::replace(&mut self.in_ring, view.hosts.clone());
         for (&host, record) in &mut self.hosts {
+            record.outdated |= matches!(record.state, HostState::Unclean { .. } | HostState::Unseen);
             let running =
                 matches!(record.state, HostState::Joining | HostState::Member | HostState::DaemonLost);
             if let Some(&incarnation) = view.members.get(&host) {
@@ -293,35 +288,6 @@ impl Replica {
         told
     }
 
-    fn arrivals(&self, wanted: impl Fn(&HostId) -> bool) -> Arrivals {
-        let mut arrivals = Arrivals::new();
-        for (&host, record) in self.hosts.iter().filter(|(host, _)| wanted(host)) {
-            for (resource, order) in &record.status.arriving {
-                let arrival = Arrival {
-                    order: order.clone(),
-                    boot_id: record.boot_id.clone(),
-                    operations: operations_of(&record.status, resource),
-                };
-                arrivals.entry(host).or_default().insert(resource.clone(), arrival);
-            }
-        }
-        arrivals
-    }
-
-    /// What others know of a host beside its own word: what may have arrived there in the same boot, unless the host
-    /// has since found out.
-    fn carry_arrivals(&mut self, arrivals: Arrivals) {
-        for (host, arrivals) in arrivals {
-            let Some(record) = self.hosts.get_mut(&host) else { continue };
-            for (resource, arrival) in arrivals {
-                let undecided = operations_of(&record.status, &resource) == arrival.operations;
-                if undecided && record.boot_id == arrival.boot_id {
-                    record.status.arriving.entry(resource).or_insert(arrival.order);
-                }
-            }
-        }
-    }
-
     /// What the members of a view said of themselves. `synchronised` are at the coordinator's state already; one of
     /// them (`knows`) also has what the others know of each.
     pub fn greet(
@@ -342,6 +308,7 @@ impl Replica {
                 state,
                 status: hello.status.clone(),
                 heard_in: self.hosts.get(&member.host).map_or(0, |record| record.heard_in),
+                outdated: false,
             };
             self.hosts.insert(member.host, record);
         }
@@ -423,12 +390,15 @@ impl Replica {
     /// Records that a host is off. A newer run of its daemon than the one that is meant is not touched, whether it is here
     /// or lost again: it may run what was started since.
     pub fn proven_off(&mut self, target: HostId, meant: Option<Incarnation>, proof: ProofLevel) -> bool {
+        let migrations = self.migrations_from(target);
         let Some(record) = self.hosts.get_mut(&target).filter(|record| record.incarnation == meant) else {
             return false;
         };
         record.state = HostState::Down { proof: Some(proof) };
         record.status = HostStatus::default();
         record.heard_in = self.ring;
+        record.outdated = false;
+        migrations.iter().for_each(|order| self.migration_ended(order));
         true
     }
 
@@ -442,11 +412,4 @@ impl Replica {
             .map(|history| history.pending.values().filter(|order| order.interval_ms == 0).count())
             .sum()
     }
-}
-
-/// What was done once with a resource on a host.
-fn operations_of(status: &HostStatus, resource: &str) -> BTreeMap<String, OperationRecord> {
-    let operations = status.resources.get(resource).into_iter().flat_map(|history| &history.operations);
-    let once = operations.filter(|(_, record)| record.interval_ms == 0);
-    once.map(|(id, record)| (id.clone(), record.clone())).collect()
 }

@@ -327,6 +327,9 @@ pub struct Hello {
     /// know `LastSeen`, and waits for none.
     #[serde(default)]
     pub heard_in: Option<BTreeMap<HostId, u64>>,
+    /// The hosts that it knows to be off, and to have started nothing in another part of the cluster since. Nothing: it does not tell.
+    #[serde(default)]
+    pub still_off: Option<BTreeSet<HostId>>,
 }
 
 /// What runs and ran on one host: the contents of its `lrm` and its transient attributes.

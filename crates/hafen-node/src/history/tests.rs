@@ -269,12 +269,15 @@ fn restart_parameters_are_on_record_of_what_brings_the_resource_up() {
 #[test]
 fn a_migration_is_over_when_its_target_starts_the_resource_and_its_source_has_been_asked() {
     let mut source = migrated();
-    forget_departure(&mut source, "vm", "host2");
+    forget_departure(&mut source, "vm", Some("host2"));
     assert!(ids(&source).contains(&"vm_migrate_to_0"), "it tells that the source has it no more");
     run(&mut source, &order("monitor", 0, 6, 7), 7, 0, 310);
-    forget_departure(&mut source, "vm", "host3");
+    forget_departure(&mut source, "vm", Some("host3"));
     assert!(ids(&source).contains(&"vm_migrate_to_0"), "it went to host2");
-    forget_departure(&mut source, "vm", "host2");
+    let mut started_elsewhere = source.clone();
+    forget_departure(&mut started_elsewhere, "vm", None);
+    assert!(!ids(&started_elsewhere).contains(&"vm_migrate_to_0"), "it would be restarted for ever");
+    forget_departure(&mut source, "vm", Some("host2"));
     assert!(!ids(&source).contains(&"vm_migrate_to_0"), "{:?}", ids(&source));
 }
 

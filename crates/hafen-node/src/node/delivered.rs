@@ -161,11 +161,7 @@ impl Node {
 
     /// A migration begins: from now on the resource may be at its target.
     pub(super) fn expect_arrival(&mut self, order: &Execute) {
-        if order.task != "migrate_to" {
-            return;
-        }
-        let target = history::migration_of(order).and_then(|(_, target)| self.replica.host_by_name(&target));
-        let record = target.and_then(|target| self.replica.hosts.get_mut(&target));
+        let record = self.replica.target_of(order).and_then(|target| self.replica.hosts.get_mut(&target));
         if let Some(record) = record {
             history::record_arriving(&mut record.status, order);
             self.local.mark_dirty();
@@ -177,11 +173,7 @@ impl Node {
     fn note_late_arrival(&mut self, result: &OperationResult) {
         let order = &result.order;
         let may_be_there = result.rc == 0 || result.op_status != 0;
-        if order.task != "migrate_to" || !may_be_there {
-            return;
-        }
-        let target = history::migration_of(order).and_then(|(_, target)| self.replica.host_by_name(&target));
-        let Some(target) = target else { return };
+        let Some(target) = self.replica.target_of(order).filter(|_| may_be_there) else { return };
         let ended = |entry: &&FenceEntry| entry.start.target == target && entry.result.outcome.is_ok();
         let off_ms = self.replica.fence_history.iter().rev().find(ended).map(|entry| entry.result.wall_ms);
         if off_ms.is_some_and(|off_ms| result.ended_wall_ms + CLOCKS_DIFFER_MS < off_ms) {
@@ -220,11 +212,16 @@ impl Node {
         }
         let order = &result.order;
         if matches!(order.task.as_str(), "start" | "stop") && (result.rc, result.op_status) == (0, 0) {
+            let stopped_on = (order.task == "stop").then_some(uname.as_str());
             for record in self.replica.hosts.values_mut() {
-                history::forget_departure(&mut record.status, &order.resource, &uname);
+                history::forget_departure(&mut record.status, &order.resource, stopped_on);
             }
         }
-        self.note_late_arrival(result);
+        if order.task == "migrate_to" {
+            self.replica.migration_ended(order);
+            self.local.mark_dirty();
+            self.note_late_arrival(result);
+        }
         self.look_for_double(&order.resource, result.ended_wall_ms / 1000);
         let event = self.log_result(result, &uname);
         let matched = self.planner.operation_ended(result);

@@ -130,9 +130,10 @@ impl Node {
         let Some(view) = &self.membership.view else { return false };
         let there = self.membership.persisted_at(position);
         let configured = &self.replica.configured;
-        let majority =
-            there.iter().filter(|host| configured.contains_key(host)).count() * 2 > configured.len();
-        if majority || self.makes(Mistake::AcknowledgeAlone) && there.contains(&self.me().host) {
+        let disks = there.iter().filter(|host| configured.contains_key(host)).count();
+        if disks * 2 > configured.len()
+            || self.makes(Mistake::AcknowledgeAlone) && there.contains(&self.me().host)
+        {
             return true;
         }
         let all_here = view.members.keys().all(|host| there.contains(host));
@@ -147,7 +148,9 @@ impl Node {
             return false;
         }
         let in_ring = view.hosts.iter().filter(|host| configured.contains_key(host)).count();
-        if configured.len() > 2 && in_ring * 2 > configured.len() {
+        // With a quorum device half of the hosts have quorum, and every majority has one of them.
+        let is_below_half = in_ring > disks && disks * 2 < configured.len();
+        if configured.len() > 2 && (in_ring * 2 > configured.len() || is_below_half) {
             // Quorum comes from hosts without a daemon: with others that are off now they could be a majority without
             // any disk that has this.
             return false;

@@ -14,7 +14,6 @@ use hafen_protocol::{HostId, MemberId};
 
 use super::Node;
 use super::log::Cause;
-use super::view::COPY_MAXIMUM_MS;
 use crate::events;
 use crate::membership::{Membership, Phase};
 
@@ -77,6 +76,7 @@ impl Node {
                 self.log_loss(&name, &loss, "two parts of the cluster have met");
             }
             self.replica.take_proofs(&self.membership.hellos);
+            self.doubt_hosts_without_witness();
             self.replica.take_fencings(&self.membership.hellos);
         }
         if let Some(view) = self.membership.view.clone() {
@@ -98,7 +98,7 @@ impl Node {
             self.became_synchronised(self.membership.position);
         } else {
             self.membership.phase = Phase::Copying;
-            self.copied_by = Some(self.now.monotonic_ms + COPY_MAXIMUM_MS);
+            self.copying_since = Some(self.now.monotonic_ms);
             if let Some((from, copy)) = self.membership.early_copy.take() {
                 self.copy_arrived(from, copy);
             }
@@ -160,7 +160,12 @@ impl Membership {
         let (Some(all), Some(known)) = (all, known) else { return BTreeMap::new() };
         let present = self.present();
         let mut later = BTreeMap::new();
-        for (host, ring) in known.iter().filter(|(host, _)| !present.contains(host)) {
+        // One that has joined in another part is in the ring, and `base` has never heard of it. A member that does not tell
+        // `still_off` waits for no word of such a host.
+        let all_wait = self.hellos.values().all(|hello| hello.still_off.is_some());
+        let in_ring = self.view.iter().flat_map(|view| &view.hosts);
+        let unknown = in_ring.filter(|host| all_wait && !known.contains_key(host)).map(|host| (host, &0));
+        for (host, ring) in known.iter().chain(unknown).filter(|(host, _)| !present.contains(host)) {
             let last =
                 all.iter().filter_map(|(member, heard)| Some((heard.get(host)?, Reverse(*member)))).max();
             if let Some((_, Reverse(member))) = last.filter(|(heard, _)| *heard > ring) {

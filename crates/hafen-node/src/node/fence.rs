@@ -273,7 +273,7 @@ impl Node {
     /// Whether this host was told to fence another one, and has lost quorum since: one that is cut off hears late what it was told, and
     /// the others may have fenced its target already, which may be starting again.
     fn has_lost_the_right(&self, start: &FenceStart) -> bool {
-        let ignores = self.replica.properties().no_quorum_policy.as_deref() == Some("ignore");
+        let ignores = self.replica.properties().ignores_quorum();
         if self.quorum.quorate() != Some(false) || ignores || start.origin.is_some() {
             return false;
         }
@@ -296,6 +296,7 @@ impl Node {
         let record = self.replica.hosts.get(&start.target);
         let meant = self.run_that_is_over(&start, result);
         let was_here_anew = record.is_some_and(|record| record.incarnation != meant);
+        let was_migrating = !self.replica.migrations_from(start.target).is_empty();
         let down = self.replica.fence_ended(result, minimum, meant);
         let doer_is_gone = self.membership.view.as_ref().is_none_or(|view| !view.contains(start.by));
         if start.by == self.me() || doer_is_gone && self.is_coordinator() {
@@ -314,7 +315,9 @@ impl Node {
         };
         let as_planned = self.release_after_fencing(&start, &outcome);
         self.requests.unsettled_quietly(position);
-        if !as_planned {
+        // What was leaving the host is looked for at its target before it starts anywhere.
+        if !as_planned || was_migrating && down.is_some() {
+            self.local.mark_dirty();
             self.request_replan(position, Cause::of_event(format!("fencing of {target} ended"), event));
         }
     }

@@ -36,12 +36,12 @@ impl Node {
         let mut gaps: Vec<ProtectionGap> = lost.filter_map(gap).collect();
         let here = self.replica.hosts.keys().filter(|host| !self.is_away(**host));
         gaps.extend(here.filter_map(|&host| {
-            // What failed on it may have been cleaned up since.
-            let failure = self.failure_that_fences(host)?;
             let why = self.planner.unfenceable.get(&host).cloned().or_else(|| {
                 let by_plan = self.failed_attempts(host).first()?.start.transition_key.is_some();
                 by_plan.then(|| self.attempts_in_words(host))?
             })?;
+            // What failed on it may have been cleaned up since.
+            let failure = self.failure_that_fences(host)?;
             let (host, resource) = (self.replica.uname(host), &failure.resource);
             Some(ProtectionGap {
                 extent: GapExtent::Off,

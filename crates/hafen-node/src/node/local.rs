@@ -343,11 +343,11 @@ impl Node {
 
     /// Whether no resource is active on this host, or may have arrived here, as far as it knows.
     pub(super) fn runs_nothing(&self) -> bool {
-        let me = self.me().host;
-        let record = self.replica.hosts.get(&me);
-        let active =
-            record.is_some_and(|record| record.status.resources.values().any(history::may_be_active));
-        !active && self.arrived_nothing(me)
+        !self
+            .replica
+            .hosts
+            .get(&self.me().host)
+            .is_some_and(|record| history::may_run_something(&record.status))
     }
 
     /// The watchdog may be fed while there is quorum, or nothing runs here, or policy permits to go on without; never

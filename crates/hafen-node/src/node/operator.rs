@@ -69,6 +69,7 @@ impl Node {
             return false;
         }
         self.local.seen_quorum_with_others();
+        self.witness.confirmed_off.insert(host);
         self.planner.held_back.clear();
         for start in self.replica.end_fencings_of(host) {
             self.release_after_fencing(&start, &Outcome::Done);

@@ -35,6 +35,29 @@ impl Node {
         }
     }
 
+    /// A host that may run anything, and whose daemon is silent. Nothing is planned until it speaks or its time is over; without
+    /// quorum the stops do not wait for that.
+    pub(super) fn awaited_host(&self) -> Option<&str> {
+        let is_awaited = |(host, record): &(&HostId, &HostRecord)| {
+            record.outdated
+                && record.state == HostState::DaemonLost
+                && self.patience_with(**host, record).is_some()
+        };
+        let (_, record) = self.replica.hosts.iter().find(is_awaited).filter(|_| self.quorate())?;
+        Some(&record.uname)
+    }
+
+    /// A view begins. Where the same daemons have greeted as before, the time goes on for hosts that all plans wait for: a daemon may
+    /// come and go without a word for ever. A new member gives the others their time again.
+    pub(super) fn resume_waiting(&mut self) {
+        let greeted = self.membership.hellos.keys().copied().collect();
+        let is_the_same = self.planner.greeted == greeted && self.is_coordinator();
+        self.planner.greeted = greeted;
+        let is_awaited = |host: &HostId| self.replica.hosts.get(host).is_some_and(|record| record.outdated);
+        self.planner.lost_since.retain(|host, _| is_the_same && is_awaited(host));
+        self.planner.ready_since = self.planner.ready_since.filter(|_| is_the_same);
+    }
+
     /// A host whose daemon does not come back, or does not catch up, in time is unclean.
     pub(super) fn step_lost_daemons(&mut self) {
         let waited: Vec<_> = self

@@ -95,12 +95,14 @@ impl Node {
             self.planner.ready_since = None;
             return self.local.was_seasoned();
         }
-        let without_quorum = self.replica.properties().no_quorum_policy.as_deref() == Some("ignore");
+        let without_quorum = self.replica.properties().ignores_quorum();
         if !self.quorate() && !without_quorum {
             // The wait begins with quorum. A daemon that was started again in a cluster that had planned obeys
-            // no-quorum-policy at once.
+            // no-quorum-policy at once. So does one that has just booted and coordinates a member that runs something.
             self.planner.ready_since = None;
-            return self.local.was_seasoned();
+            let mut members = self.replica.hosts.values().filter(|record| record.state == HostState::Member);
+            return self.local.was_seasoned()
+                || members.any(|record| history::may_run_something(&record.status));
         }
         let since = *self.planner.ready_since.get_or_insert(self.now.monotonic_ms);
         let is_here = |host: &HostId| {
@@ -133,10 +135,7 @@ impl Node {
         }
         let target = match order.task.as_str() {
             "start" | "promote" => Some(order.host),
-            "migrate_to" => {
-                crate::history::migration_of(order).and_then(|(_, target)| self.replica.host_by_name(&target))
-            }
-            _ => None,
+            _ => self.replica.target_of(order),
         }?;
         if self.may_run_elsewhere(&order.resource) {
             return Some(format!("{} may run on a host of another part", order.resource));
@@ -147,13 +146,20 @@ impl Node {
         (!known).then(|| format!("{name} has not seen quorum since its daemon started"))
     }
 
-    /// Whether a resource may run, or may have arrived, on a host that is unaccounted for.
+    /// Whether a resource may run, or may have arrived, on a host that is unaccounted for. It may wherever nobody here has heard that it
+    /// does not, unless quorum is ignored.
     fn may_run_elsewhere(&self, resource: &str) -> bool {
-        let lost = |state: &HostState| matches!(state, HostState::Unclean { .. } | HostState::DaemonLost);
-        self.replica.hosts.values().filter(|record| lost(&record.state)).any(|record| {
-            let status = &record.status;
-            let active = status.resources.get(resource).is_some_and(crate::history::is_active);
-            active || status.arriving.contains_key(resource)
+        let ignores = self.replica.properties().ignores_quorum();
+        let is_lost = |record: &&HostRecord| {
+            matches!(record.state, HostState::Unclean { .. } | HostState::DaemonLost | HostState::Unseen)
+        };
+        self.replica.hosts.values().filter(is_lost).any(|record| {
+            let history = record.status.resources.get(resource);
+            let is_stopped =
+                history.is_some_and(|one| !one.operations.is_empty() && history::is_found_stopped(one));
+            history.is_some_and(history::may_be_active)
+                || record.status.arriving.contains_key(resource)
+                || !is_stopped && !ignores
         })
     }
 
@@ -172,6 +178,9 @@ impl Node {
             return;
         }
         if self.now.monotonic_ms < self.planner.due_ms() || self.quorum_pause_ends().is_some() {
+            return;
+        }
+        if self.awaited_host().is_some() {
             return;
         }
         // What is ordered and not heard yet is not in the state: it would be ordered once more.
@@ -245,7 +254,7 @@ impl Node {
 
     /// When the coordinator must be woken.
     pub(super) fn plan_timeout(&self) -> Option<u64> {
-        if !self.is_coordinator() {
+        if !self.is_coordinator() || self.quorum.quorate().is_none() {
             return None;
         }
         let planner = &self.planner;

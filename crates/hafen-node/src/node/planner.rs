@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hafen_protocol::HostId;
 use hafen_protocol::message::OperationResult;
+use hafen_protocol::{HostId, MemberId};
 
 use super::fence::{Attempts, OperatorFencing};
 use super::log::Cause;
@@ -29,6 +29,8 @@ pub(super) struct Planner {
     pub(super) operator_fencings: BTreeMap<HostId, OperatorFencing>,
     /// Since when a host's daemon is gone, or catches up, on the monotonic clock.
     pub(super) lost_since: BTreeMap<HostId, u64>,
+    /// The members that had greeted when `lost_since` and `ready_since` began.
+    pub(super) greeted: BTreeSet<MemberId>,
     pub(super) declared: BTreeSet<HostId>,
     /// Since when a fencing is under way, and whether its end was said for the member that does it.
     pub(super) fencings_since: BTreeMap<String, (u64, bool)>,
@@ -83,6 +85,14 @@ impl Planner {
             warnings: std::mem::take(&mut self.warnings),
             ..Planner::default()
         };
+    }
+
+    /// The plan is void with its view. Whether the waits for hosts go on is decided when the next one begins.
+    pub(super) fn view_changed(&mut self) {
+        let waits =
+            (std::mem::take(&mut self.lost_since), std::mem::take(&mut self.greeted), self.ready_since);
+        self.forget_plan();
+        (self.lost_since, self.greeted, self.ready_since) = waits;
     }
 
     /// Nothing is planned before that time, on the monotonic clock.

@@ -83,6 +83,9 @@ impl Node {
             Phase::Synchronised if self.quorum.quorate() == Some(false) && !self.replica.seasoned => {
                 format!("quorum: {}", self.without_quorum(advice_list))
             }
+            Phase::Synchronised if let Some(name) = self.awaited_host() => {
+                format!("the daemon of {name} to tell what runs there")
+            }
             Phase::Synchronised if !self.planner.held_back.is_empty() => {
                 let held = self.planner.held_back.iter();
                 let told = held.map(|(&host, why)| {

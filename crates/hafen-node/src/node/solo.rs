@@ -47,6 +47,8 @@ impl Node {
             alone: false,
             frames: VecDeque::new(),
         });
+        // The others go on, and what they are told is not heard here.
+        self.replica.hosts.values_mut().for_each(|record| record.outdated = true);
         self.transport.reset();
         self.quorum.lost();
         self.planner.forget_plan();

@@ -22,7 +22,10 @@ const GREETING_MAXIMUM_MS: u64 = 15_000;
 
 /// A member whose copy does not come waits for one that hangs: after this it begins anew, in milliseconds. The others give
 /// it more time than that.
-pub(super) const COPY_MAXIMUM_MS: u64 = 60_000;
+const COPY_MAXIMUM_MS: u64 = 60_000;
+
+/// The same where it has no quorum, and resources to stop.
+const COPY_WITHOUT_QUORUM_MAXIMUM_MS: u64 = 15_000;
 
 /// What a full copy carries.
 #[derive(Debug, Serialize, Deserialize)]
@@ -46,13 +49,14 @@ impl Node {
             self.lost = None;
         }
         self.gone_for_good.retain(|host| !view.hosts.contains(host));
+        self.meet_hosts_that_were_off(&view);
         let lost = self.lost_from(&view);
         for (host, loss) in self.replica.enter_view(&view) {
             let name = self.replica.uname(host);
             self.log_loss(&name, &loss, "the view changed");
         }
         lost.into_iter().for_each(|host| self.alert_node(host, "lost"));
-        self.planner.forget_plan();
+        self.planner.view_changed();
         self.restart_greeting_wait();
         self.membership.enter(view);
         self.greet_by = Some(self.now.monotonic_ms + GREETING_MAXIMUM_MS);
@@ -112,10 +116,11 @@ impl Node {
     pub(super) fn step_greeting(&mut self) {
         self.step_waiting_for_greetings();
         if self.membership.phase != Phase::Copying {
-            self.copied_by = None;
+            self.copying_since = None;
         }
-        if self.copied_by.is_some_and(|at| self.now.monotonic_ms >= at) {
-            let reason = format!("the coordinator's copy did not come within {} s", COPY_MAXIMUM_MS / 1000);
+        if self.copy_timeout().is_some_and(|at| self.now.monotonic_ms >= at) {
+            let reason =
+                format!("the coordinator's copy did not come within {} s", self.copy_patience_ms() / 1000);
             return self.leave_for(reason);
         }
         if self.membership.phase != Phase::Greeting || self.local.knows_its_host() {
@@ -129,6 +134,16 @@ impl Node {
             self.outputs.push_back(Output::Exit { reason });
             self.membership.detach();
         }
+    }
+
+    fn copy_patience_ms(&self) -> u64 {
+        let must_stop = self.quorum.quorate() == Some(false) && !self.runs_nothing();
+        if must_stop { COPY_WITHOUT_QUORUM_MAXIMUM_MS } else { COPY_MAXIMUM_MS }
+    }
+
+    /// When a member whose copy does not come begins anew, on the monotonic clock.
+    pub(super) fn copy_timeout(&self) -> Option<u64> {
+        self.copying_since.map(|since| since + self.copy_patience_ms())
     }
 
     /// Greets once per view, as soon as it is known what runs here.
@@ -161,6 +176,7 @@ impl Node {
             fencings: Some(self.replica.fencings_by(me)),
             alarms: self.replica.alarms.clone(),
             heard_in: Some(self.replica.all_heard_in()),
+            still_off: Some(self.still_off()),
         };
         self.multicast(&Message::Hello(Box::new(hello)));
     }
@@ -290,6 +306,7 @@ impl Node {
     /// This member is at the coordinator's state, at this place of the order.
     pub(super) fn became_synchronised(&mut self, position: u64) {
         self.replica.hear(&self.membership.present());
+        self.resume_waiting();
         self.local.mark_dirty();
         let said_failed = self.membership.failed_disks.contains_key(&self.me().host);
         self.disk.synchronised(position, said_failed);

@@ -54,6 +54,22 @@ impl Replica {
         }
     }
 
+    /// Hosts that were off, and that no member knows to be off still, count as not seen. Returns them. Where a member does not know
+    /// this question nothing changes, since all must come to the same state.
+    pub fn forget_unwitnessed(&mut self, hellos: &BTreeMap<MemberId, Hello>) -> Vec<HostId> {
+        let told: Option<Vec<_>> = hellos.values().map(|hello| hello.still_off.as_ref()).collect();
+        let Some(told) = told else { return Vec::new() };
+        let mut forgotten = Vec::new();
+        for (host, record) in &mut self.hosts {
+            let is_off = matches!(record.state, HostState::Down { .. }) && self.configured.contains_key(host);
+            if is_off && !told.iter().any(|still_off| still_off.contains(host)) {
+                record.state = HostState::Unseen;
+                forgotten.push(*host);
+            }
+        }
+        forgotten
+    }
+
     /// How new what is known of each host is.
     pub fn all_heard_in(&self) -> BTreeMap<HostId, u64> {
         self.hosts.iter().map(|(&host, record)| (host, record.heard_in)).collect()
@@ -69,7 +85,7 @@ impl Replica {
     /// What the member knows that was with a host last counts here too: it may run what was started there since the two
     /// parts were separated. `silent`: its daemon is in the view, and hangs.
     pub fn take_last_seen(&mut self, host: HostId, seen: HostRecord, silent: bool) {
-        let Some(record) = self.hosts.get_mut(&host) else { return };
+        let record = self.hosts.entry(host).or_insert_with(|| seen.clone());
         let is_off = matches!(record.state, HostState::Down { proof: Some(_) });
         if is_off && record.incarnation == seen.incarnation {
             return;

@@ -1,6 +1,6 @@
 use super::*;
 
-use hafen_protocol::message::{FenceDevice, ResourceHistory, StateVersion};
+use hafen_protocol::message::{Execute, FenceDevice, OperationRecord, ResourceHistory, StateVersion};
 use hafen_protocol::view::RingId;
 
 fn member(host: u32, incarnation: u64) -> MemberId {
@@ -52,6 +52,7 @@ fn hello(host: u32, boot_id: &str, status: HostStatus) -> Hello {
         fencings: None,
         alarms: Vec::new(),
         heard_in: None,
+        still_off: None,
     }
 }
 

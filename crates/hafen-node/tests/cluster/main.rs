@@ -12,6 +12,7 @@ mod limits;
 mod loss;
 mod maintenance;
 mod operators;
+mod out_of_sight;
 mod parts;
 mod progress;
 mod refresh;

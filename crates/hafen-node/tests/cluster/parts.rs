@@ -9,7 +9,7 @@ use hafen_protocol::sequencer::Input;
 use crate::world::World;
 use crate::{MACHINES, all_synchronised, running_on, settled};
 
-fn part(hosts: &[u32]) -> BTreeSet<HostId> {
+pub(crate) fn part(hosts: &[u32]) -> BTreeSet<HostId> {
     hosts.iter().copied().map(HostId).collect()
 }
 

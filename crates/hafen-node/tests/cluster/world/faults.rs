@@ -41,6 +41,7 @@ impl World {
             fencings: None,
             alarms: Vec::new(),
             heard_in: None,
+            still_off: None,
         };
         let mut transport = Transport::new(member);
         transport.send(&Message::Hello(Box::new(hello)), view.id()).expect("room");

@@ -1,0 +1,78 @@
+//! Who can tell that an absent host is still off.
+//!
+//! A host that was off may have come back in another part of the cluster. That part starts nothing before it has fenced those who had quorum
+//! before it. So a daemon that has had quorum, and still runs, is a witness: nothing has started without it. One that only got a copy of the
+//! state while there was no quorum is none, because the others may take its host for off.
+
+use std::collections::BTreeSet;
+
+use hafen_protocol::{HostId, View};
+
+use super::Node;
+use crate::events::Loss;
+use crate::membership::Phase;
+use crate::replica::HostState;
+
+/// What this run of the daemon has seen itself.
+#[derive(Debug, Default)]
+pub(super) struct Witness {
+    /// When it had quorum last, on the monotonic clock.
+    quorate_at: Option<u64>,
+    /// Hosts of which it heard an operator say that they are off, and that it has not met since.
+    pub(super) confirmed_off: BTreeSet<HostId>,
+}
+
+impl Node {
+    /// Notes that there was quorum until now. Called before anything that may end it.
+    pub(super) fn note_quorum_until_now(&mut self) {
+        if self.membership.phase == Phase::Synchronised && self.quorate() {
+            self.witness.quorate_at = Some(self.now.monotonic_ms);
+        }
+    }
+
+    /// The hosts that this member knows to run nothing.
+    pub(super) fn still_off(&self) -> BTreeSet<HostId> {
+        let is_witness = self.is_witness();
+        let off =
+            self.replica.hosts.iter().filter(|(_, record)| matches!(record.state, HostState::Down { .. }));
+        off.map(|(&host, _)| host)
+            .filter(|host| is_witness || self.witness.confirmed_off.contains(host))
+            .collect()
+    }
+
+    /// The daemons of a new view are not off. Those that nobody witnessed to be off until now may run anything.
+    pub(super) fn meet_hosts_that_were_off(&mut self, view: &View) {
+        let still_off = self.still_off();
+        for (host, record) in
+            self.replica.hosts.iter_mut().filter(|(host, _)| view.members.contains_key(host))
+        {
+            record.outdated |= matches!(record.state, HostState::Down { .. }) && !still_off.contains(host);
+            self.witness.confirmed_off.remove(host);
+        }
+    }
+
+    fn is_witness(&self) -> bool {
+        let properties = self.replica.properties();
+        if !properties.fencing_enabled || properties.ignores_quorum() {
+            // Quorum proves nothing here, so its absence changes nothing.
+            return true;
+        }
+        // A watchdog does not reset a host that runs nothing: after its time the others go on, and this daemon lives. Half of it leaves room
+        // for noticing the loss later than they do.
+        let by_watchdog = u64::try_from(properties.watchdog_timeout_ms).ok().filter(|ms| *ms > 0);
+        let is_recent = |at: u64| by_watchdog.is_none_or(|ms| self.now.monotonic_ms < at + ms / 2);
+        self.witness.quorate_at.is_some_and(is_recent)
+    }
+
+    /// A view begins: a host that no member knows to be still off counts as not seen, and is fenced before anything starts.
+    pub(super) fn doubt_hosts_without_witness(&mut self) {
+        for host in self.replica.forget_unwitnessed(&self.membership.hellos) {
+            let name = self.replica.uname(host);
+            self.log_loss(
+                &name,
+                &Loss::Unclean,
+                "it was off, and may have come back while this host had no quorum",
+            );
+        }
+    }
+}

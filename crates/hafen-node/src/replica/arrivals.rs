@@ -1,0 +1,84 @@
+//! What a migration may have brought to a host, until that host was asked.
+
+use std::collections::BTreeMap;
+
+use hafen_protocol::HostId;
+use hafen_protocol::message::{Execute, HostStatus, OperationRecord};
+use serde::{Deserialize, Serialize};
+
+use super::{HostState, Replica};
+use crate::history;
+
+/// A resource that may have arrived on a host, which the host itself may have forgotten with its daemon.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Arrival {
+    /// The order to the migration's source.
+    pub order: Execute,
+    /// The boot of the target.
+    pub boot_id: String,
+    /// What was on record for the resource at the target: another record tells how it went.
+    pub operations: BTreeMap<String, OperationRecord>,
+}
+
+/// By host and resource.
+pub type Arrivals = BTreeMap<HostId, BTreeMap<String, Arrival>>;
+
+impl Replica {
+    /// The host that a migration leads to; nothing for other orders.
+    pub(crate) fn target_of(&self, order: &Execute) -> Option<HostId> {
+        let (_, target) = history::migration_of(order).filter(|_| order.task == "migrate_to")?;
+        self.host_by_name(&target)
+    }
+
+    /// The migrations away from a host that have not ended.
+    pub(crate) fn migrations_from(&self, source: HostId) -> Vec<Execute> {
+        let histories =
+            self.hosts.get(&source).into_iter().flat_map(|record| record.status.resources.values());
+        let orders = histories.flat_map(|history| history.pending.values());
+        orders.filter(|order| order.task == "migrate_to").cloned().collect()
+    }
+
+    /// A migration has ended, or its source is off. What its target found before says nothing: the resource may have arrived since.
+    pub(crate) fn migration_ended(&mut self, order: &Execute) {
+        let record = self.target_of(order).and_then(|target| self.hosts.get_mut(&target));
+        if let Some(record) = record.filter(|record| !matches!(record.state, HostState::Down { .. })) {
+            history::record_arriving(&mut record.status, order);
+        }
+    }
+
+    pub(super) fn arrivals(&self, wanted: impl Fn(&HostId) -> bool) -> Arrivals {
+        let mut arrivals = Arrivals::new();
+        for (&host, record) in self.hosts.iter().filter(|(host, _)| wanted(host)) {
+            for (resource, order) in &record.status.arriving {
+                let arrival = Arrival {
+                    order: order.clone(),
+                    boot_id: record.boot_id.clone(),
+                    operations: operations_of(&record.status, resource),
+                };
+                arrivals.entry(host).or_default().insert(resource.clone(), arrival);
+            }
+        }
+        arrivals
+    }
+
+    /// What others know of a host beside its own word: what may have arrived there in the same boot, unless the host
+    /// has since found out.
+    pub(super) fn carry_arrivals(&mut self, arrivals: Arrivals) {
+        for (host, arrivals) in arrivals {
+            let Some(record) = self.hosts.get_mut(&host) else { continue };
+            for (resource, arrival) in arrivals {
+                let undecided = operations_of(&record.status, &resource) == arrival.operations;
+                if undecided && record.boot_id == arrival.boot_id {
+                    record.status.arriving.entry(resource).or_insert(arrival.order);
+                }
+            }
+        }
+    }
+}
+
+/// What was done once with a resource on a host.
+fn operations_of(status: &HostStatus, resource: &str) -> BTreeMap<String, OperationRecord> {
+    let operations = status.resources.get(resource).into_iter().flat_map(|history| &history.operations);
+    let once = operations.filter(|(_, record)| record.interval_ms == 0);
+    once.map(|(id, record)| (id.clone(), record.clone())).collect()
+}

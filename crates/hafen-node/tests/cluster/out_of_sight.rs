@@ -1,0 +1,158 @@
+//! What a host knew of another one before it lost sight of it is not enough to start a machine.
+
+use hafen_node::replica::HostState;
+use hafen_protocol::client::{Edit, Request};
+use hafen_protocol::sequencer::Input;
+use hafen_protocol::{Delivery, HostId, Incarnation, MemberId};
+
+use crate::parts::part;
+use crate::world::World;
+use crate::{MACHINES, all_synchronised, running_on, settled};
+
+/// A settled cluster in which vm1 runs on host1, can migrate, and likes host3 next.
+fn cluster(hosts: u32) -> World {
+    let likes = r#"<constraints><rsc_location id="first" rsc="vm1" node="host1" score="100"/>
+        <rsc_location id="next" rsc="vm1" node="host3" score="50"/></constraints>"#;
+    let migrates = r#"<meta_attributes id="m"><nvpair id="m1" name="allow-migrate" value="true"/></meta_attributes><operations>"#;
+    let machines = MACHINES.replace("<constraints/>", likes).replace("<operations>", migrates);
+    let mut world = World::new(hosts, &machines.replace("host2 host3", "host2 host3 host4 host5"));
+    world.until("all run", |world| settled(world, 1) && running_on(world, "vm1") == [1]);
+    world
+}
+
+fn never_runs_twice(world: &mut World, seconds: u32) {
+    for _ in 0..seconds * 10 {
+        world.pass(100);
+        assert!(running_on(world, "vm1").len() <= 1, "{}", world.story());
+    }
+}
+
+fn state(world: &World, seen_by: u32, host: u32) -> &HostState {
+    &world.node(seen_by).replica().hosts[&HostId(host)].state
+}
+
+fn is_off(world: &World, seen_by: u32, host: u32) -> bool {
+    matches!(state(world, seen_by, host), HostState::Down { .. })
+}
+
+/// Host2 is cut off from the bus while vm1 moves to host3. Then all who saw that forget it, and host2 is back.
+fn moved_unseen() -> World {
+    let mut world = cluster(3);
+    // So that the state of host2 is the best one afterwards.
+    world.fill_disk(1, true);
+    let member = world.node(2).me();
+    world.sequencer(Input::ProcessGone(member));
+    let lost = Delivery::Lost { reason: "the connection broke".to_owned() };
+    world.input(HostId(2), hafen_node::Input::Bus(lost));
+    world.agents.fail(1, "vm1", "start", 1);
+    world.monitor_finds(1, "vm1_monitor_10000", 7);
+    world.until("it moves", |world| running_on(world, "vm1") == [3]);
+    world.kill_daemon(HostId(3));
+    world.kill_daemon(HostId(1));
+    world.sequencer(Input::ProcessJoin(member));
+    world.start_daemon(HostId(1));
+    world
+}
+
+#[test]
+fn nothing_starts_until_a_silent_host_that_was_out_of_sight_is_fenced() {
+    let mut world = moved_unseen();
+    never_runs_twice(&mut world, 10);
+    assert_eq!(world.status(1).waiting_for.as_deref(), Some("the daemon of host3 to tell what runs there"));
+    never_runs_twice(&mut world, 20);
+    assert_eq!(running_on(&world, "vm1"), [2], "{}", world.story());
+}
+
+#[test]
+fn a_host_that_was_out_of_sight_and_speaks_in_time_keeps_its_machines() {
+    let mut world = moved_unseen();
+    never_runs_twice(&mut world, 10);
+    world.start_daemon(HostId(3));
+    never_runs_twice(&mut world, 30);
+    assert_eq!(running_on(&world, "vm1"), [3], "{}", world.story());
+}
+
+#[test]
+fn a_daemon_that_comes_and_goes_without_a_word_does_not_hold_the_cluster_for_ever() {
+    let mut world = moved_unseen();
+    for _ in 0..12 {
+        never_runs_twice(&mut world, 3);
+        if is_off(&world, 2, 3) {
+            return;
+        }
+        let member = MemberId { host: HostId(3), incarnation: Incarnation(world.number()) };
+        world.sequencer(Input::ProcessJoin(member));
+        world.pass(100);
+        world.sequencer(Input::ProcessGone(member));
+    }
+    panic!("host3 was not fenced\n{}", world.story());
+}
+
+/// Five hosts, of which host4 and host5 were fenced. Host3 is cut off, and host4 boots beside it.
+fn told_without_quorum() -> World {
+    let mut world = cluster(5);
+    world.power_off(HostId(4));
+    world.power_off(HostId(5));
+    world.until("they are fenced", |world| is_off(world, 3, 4) && is_off(world, 3, 5));
+    world.boot(HostId(4));
+    world.sequencer(Input::Partition(vec![part(&[1, 2, 5]), part(&[3, 4])]));
+    world.until("two", |world| all_synchronised(world, &[3, 4]));
+    world
+}
+
+#[test]
+fn a_host_stays_off_for_those_who_had_quorum_when_it_was_fenced() {
+    let mut world = told_without_quorum();
+    world.pass(60_000);
+    world.fencing_fails = true;
+    world.sequencer(Input::HealAll);
+    world.until("it runs again", |world| settled(world, 1) && running_on(world, "vm1") == [1]);
+    assert!(is_off(&world, 4, 5));
+}
+
+#[test]
+fn that_a_host_was_off_is_not_believed_of_one_who_only_heard_it_without_quorum() {
+    let mut world = told_without_quorum();
+    assert!(is_off(&world, 4, 5));
+    // The others have quorum with host5, fence host3, and take host4 for off.
+    world.boot(HostId(5));
+    world.until("host3 is fenced", |world| is_off(world, 1, 3));
+    world.pass(5_000);
+    assert_eq!(state(&world, 4, 5), &HostState::Unseen, "{}", world.story());
+}
+
+#[test]
+fn the_target_of_a_migration_is_asked_again_when_its_source_is_fenced() {
+    let mut world = cluster(3);
+    world.agents.takes_ms = Some(15_000);
+    let edits = vec![Edit::Delete { id: "first".to_owned(), missing_ok: false }];
+    world
+        .ask(2, Request::Change { edits, without_quorum: false, origin: "a test".to_owned(), written: None });
+    world.until("it is on its way", |world| world.ran.iter().any(|(_, task, _)| task == "migrate_to"));
+    world.agents.takes_ms = None;
+    world.fencing_fails = true;
+    world.lose_bus(1, "Corosync died");
+    world.pass(5_000);
+    world.fencing_fails = false;
+    world.until("it is off", |world| world.running_on("vm1").is_empty());
+    world.ran.clear();
+    world.until("it runs again", |world| !running_on(world, "vm1").is_empty());
+    let first = world.ran.iter().find(|(.., resource)| resource == "vm1");
+    assert_eq!(first, Some(&(3, "monitor".to_owned(), "vm1".to_owned())), "{}", world.story());
+}
+
+#[test]
+fn a_coordinator_that_has_just_booted_stops_what_others_run_without_quorum() {
+    let mut world = cluster(5);
+    world.agents.fail(1, "vm1", "start", 1);
+    world.monitor_finds(1, "vm1_monitor_10000", 7);
+    world.until("it moves", |world| settled(world, 1) && running_on(world, "vm1") == [3]);
+    world.kill_daemon(HostId(3));
+    [1, 2, 4, 5].into_iter().for_each(|host| world.power_off(HostId(host)));
+    world.boot(HostId(1));
+    world.pass(5_000);
+    world.start_daemon(HostId(3));
+    world.until("two", |world| all_synchronised(world, &[1, 3]));
+    assert!(world.node(1).is_coordinator());
+    world.until("it stops", |world| running_on(world, "vm1").is_empty());
+}
