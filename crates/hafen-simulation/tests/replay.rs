@@ -1,7 +1,10 @@
 //! Shell: a seed is a run, and always the same one.
 
+use std::collections::BTreeSet;
+
 use hafen_simulation::options::{FAULTS_UNTIL_MS, Options};
 use hafen_simulation::runner::{describe, replay_command, run_seed};
+use hafen_simulation::seed::Seed;
 
 #[test]
 fn the_same_seed_is_the_same_run() {
@@ -29,6 +32,16 @@ fn a_seed_is_at_least_an_hour_and_twenty_faults() {
     assert!(report.violation.is_none(), "{}", describe(&report, None, 60));
     assert!(report.simulated_ms >= 60 * 60_000, "{} ms were simulated", report.simulated_ms);
     assert!(report.faults >= 20, "{} faults struck", report.faults);
+}
+
+#[test]
+fn a_storm_is_as_many_faults_of_a_few_kinds_within_minutes() {
+    for seed in (Seed { storm: true, number: 1 }).range(200) {
+        let options = Options::draw(seed);
+        let kinds: BTreeSet<_> = options.faults.iter().map(|fault| fault.kind).collect();
+        assert!(options.faults.len() >= 20 && kinds.len() <= 9, "{seed} has {kinds:?}");
+        assert!(options.faults_until_ms < 20 * 60_000, "{seed}");
+    }
 }
 
 #[test]

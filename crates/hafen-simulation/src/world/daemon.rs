@@ -56,6 +56,10 @@ impl World {
         let attach_ms = self.dice.within(bounds(1, 200));
         self.after_ms(connect_ms, Happening::Connect(id, incarnation));
         self.after_ms(attach_ms, Happening::Attach(id, incarnation));
+        if self.quiet {
+            // Its disk may be the only one that has the mode.
+            self.after_ms(0, Happening::MaintenanceEnds);
+        }
         self.drain(MemberId { host: id, incarnation });
     }
 

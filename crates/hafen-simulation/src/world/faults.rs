@@ -113,6 +113,8 @@ impl World {
 
     fn kill_daemon(&mut self, victim: HostId, boot: u64, back_after_ms: u64) {
         if self.daemon_dies(victim) {
+            // Also where it was alone: others may find its host in their ring later.
+            self.causes.record(victim, self.now_us, "its daemon was killed");
             self.after_ms(back_after_ms, Happening::DaemonStarts(victim, boot));
         }
     }
