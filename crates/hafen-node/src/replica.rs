@@ -259,7 +259,10 @@ impl Replica {
                     record.state = HostState::Unclean { cause };
                 }
             } else if matches!(record.state, HostState::Joining | HostState::Member | HostState::Unseen) {
-                told.push((host, Loss::Daemon));
+                // At the start of a cluster a daemon that is not there yet is no loss.
+                if record.state != HostState::Unseen {
+                    told.push((host, Loss::Daemon));
+                }
                 record.state = HostState::DaemonLost;
             }
         }

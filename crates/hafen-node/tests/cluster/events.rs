@@ -50,3 +50,10 @@ fn each_event_of_a_recovery_leads_back_to_the_loss_of_the_host() {
         assert!(led_to(&log, event).iter().any(is_loss), "{event:?}\n{}", world.story());
     }
 }
+
+#[test]
+fn a_cluster_that_starts_loses_no_host() {
+    let mut world = World::new(3, MACHINES);
+    world.until("all run", |world| settled(world, 1));
+    assert!(world.events.iter().all(|event| event.kind != "host-lost"), "{}", world.story());
+}
