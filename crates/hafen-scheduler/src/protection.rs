@@ -333,7 +333,7 @@ impl Judge<'_> {
                 Extent::Part,
                 vec![format!("maintenance of {host}")],
                 format!(
-                    "{host} is in maintenance: what runs there is not monitored, and a failed resource is not restarted"
+                    "{host} is in maintenance: what runs there is not monitored, and a resource that fails stays down"
                 ),
                 format!("End it with `hafen node ready {host}`"),
             );
