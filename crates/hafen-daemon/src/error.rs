@@ -27,6 +27,14 @@ pub enum DaemonError {
     /// Another daemon of this host runs.
     #[error("a daemon of this host runs already (it holds {0}): stop it first")]
     Running(PathBuf),
+    /// Pacemaker was there first.
+    #[error(
+        "Pacemaker runs on this host, and both would start the same resources: put it in maintenance mode, then stop it"
+    )]
+    Pacemaker,
+    /// This run cannot go on, and a new one can.
+    #[error("the daemon has to be started again: {0}")]
+    Ended(String),
     /// Who the cluster's hosts are is not known, or this host is none of them.
     #[error("{0}")]
     Hosts(String),

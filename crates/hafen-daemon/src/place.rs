@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use hafen_protocol::client::{LinkReport, Reply, StatusReport};
 use hafen_setup::check::{self, LinkState};
 use hafen_setup::comeback::{self, Place};
-use hafen_setup::{Host, Paths, SetupError, ring_check};
+use hafen_setup::{Host, Paths, SetupError, ring_check, surroundings};
 
 use crate::clock;
 use crate::config::{BusConfig, DaemonConfig};
@@ -38,6 +38,8 @@ pub(crate) struct Watch {
 struct Links {
     /// What is lost of the redundant links, and who stays out for the network.
     lost: Vec<String>,
+    /// What else on this host is in the way.
+    surroundings: Vec<String>,
     /// The links to each host, by its number.
     to: BTreeMap<u32, BTreeMap<u8, LinkReport>>,
 }
@@ -120,7 +122,7 @@ impl Watch {
         match reply {
             Reply::Status(mut report) => {
                 let links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
-                report.warnings.extend(links.lost.clone());
+                report.warnings.extend(links.surroundings.iter().chain(&links.lost).cloned());
                 for host in &mut report.hosts {
                     host.links = links
                         .to
@@ -145,13 +147,14 @@ fn look_at_links(links: &Mutex<Links>) {
     loop {
         let host = Host::this(Paths::default());
         let states = host.as_ref().map(check::links).unwrap_or_default();
+        let surroundings = host.as_ref().map(surroundings::warnings).unwrap_or_default();
         let lost = host
             .map(|host| [check::lost_links(&host, &states), ring_check::outsiders(&host)].concat())
             .unwrap_or_default();
         let pause = if lost.is_empty() { LINKS_INTERVAL } else { ALONE_INTERVAL };
         let mut known = links.lock().unwrap_or_else(PoisonError::into_inner);
         known.see(&states, clock::now().wall_ms);
-        known.lost = lost;
+        (known.lost, known.surroundings) = (lost, surroundings);
         drop(known);
         thread::sleep(pause);
     }

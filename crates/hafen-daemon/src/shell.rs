@@ -20,7 +20,7 @@ use crate::alerts::Alerts;
 use crate::bus::{self, Engine};
 use crate::clients::{self, ClientEvent, ReplyTo};
 use crate::clock;
-use crate::config::DaemonConfig;
+use crate::config::{BusConfig, DaemonConfig};
 use crate::consoles::Consoles;
 use crate::error::DaemonError;
 use crate::executor::{self, Link, LinkEvent, to_operation};
@@ -33,6 +33,7 @@ use crate::usage;
 
 mod agents;
 mod fencing;
+mod leaving;
 mod load;
 mod orders;
 mod word;
@@ -64,21 +65,24 @@ async fn serve(config: DaemonConfig) -> Result<(), DaemonError> {
         hafen_sys::closed_folder(folder).map_err(DaemonError::system("create", folder))?;
     }
     let _lock = lock(&config)?;
+    // A daemon that is only replaced must go on: without it the host would be fenced.
+    let is_first = matches!(config.bus, BusConfig::Corosync { .. }) && !config.executor_socket().exists();
+    if is_first && hafen_setup::surroundings::pacemaker_runs(&hafen_setup::Paths::default()) {
+        return Err(DaemonError::Pacemaker);
+    }
     let engine = Engine::prepare(&config).await?;
     let mut shell = Shell::start(&config, engine)?;
     let mut signals = signal(SignalKind::terminate()).map_err(DaemonError::system("await", "signals"))?;
     loop {
         let pause = shell.drain();
-        if let Some(reason) = &shell.exit {
-            tracing::error!("the daemon ends: {reason}");
-            shell.release_watchdog().await;
-            return Ok(());
+        if let Some(reason) = shell.exit.take() {
+            return shell.end(reason).await;
         }
         let until = pause.map(|pause| Instant::now() + pause).unwrap_or_else(|| shell.next_deadline());
         tokio::select! {
         delivery = receive(&mut shell.bus) => match delivery {
                         Some(delivery) => shell.feed(Input::Bus(delivery)),
-                        None => return Ok(()),
+                        None => return shell.end("its bus has ended".to_owned()).await,
                     },
                     Some(event) = shell.link.events.recv() => shell.executor_event(event),
                     Some(ended) = shell.storage.ended.recv() => shell.storage_ended(ended),
@@ -154,6 +158,7 @@ struct Shell {
     memory: Memory,
     /// An output whose receiver had no room.
     blocked: Option<Output>,
+    leaving: leaving::Leaving,
     exit: Option<String>,
 }
 
@@ -205,6 +210,7 @@ impl Shell {
             log,
             memory,
             blocked: None,
+            leaving: leaving::Leaving::default(),
             exit: None,
         })
     }
@@ -233,6 +239,7 @@ impl Shell {
             self.report_due = instant + REPORT_INTERVAL;
             self.report();
             self.look_at_place();
+            self.keep_leaving();
         }
         if instant >= self.load_due {
             self.load_due = instant + load::LOOK_INTERVAL;
@@ -341,6 +348,7 @@ impl Shell {
     }
 
     fn reply(&mut self, request: u64, body: Reply) {
+        self.leaving.answered(request, &body);
         if let Some((_, asker)) = self.askers.remove(&request) {
             let mut body = self.place.complete(body);
             self.log.complete(&mut body);
@@ -389,6 +397,9 @@ impl Shell {
     }
 
     fn asked(&mut self, request: u64, user: Option<User>, body: Request) {
+        if matches!(body, Request::Shutdown) {
+            self.leaving.asked(request);
+        }
         match (body, user) {
             (Request::FenceDrill { host, real }, user) => {
                 let body = Request::FenceDrill { host: host.clone(), real };
@@ -401,12 +412,6 @@ impl Shell {
             (body, Some(user)) => self.feed(Input::ClientAs { request, user, body }),
             (body, None) => self.feed(Input::Client { request, body }),
         }
-    }
-
-    /// `SIGTERM`: the host's resources are moved away, then the daemon ends.
-    fn leave(&mut self) {
-        self.last_request += 1;
-        self.feed(Input::Client { request: self.last_request, body: Request::Shutdown });
     }
 
     fn storage_ended(&mut self, ended: storage::Ended) {

@@ -11,7 +11,7 @@ use crate::host::{Host, parse_conf};
 use crate::membership::{Membership, in_foreign_cluster, interrupted, nothing_runs};
 use crate::network::{self, InterfaceAddress};
 use crate::pending::{Operation, Pending, put_store_aside};
-use crate::pki::{self, Authority, HostKey};
+use crate::pki::{Authority, HostKey};
 use crate::running::{self, Depth};
 use crate::server::check_name;
 use crate::services::{Manager, Service};
@@ -75,7 +75,7 @@ pub fn init(host: &Host, options: &Options) -> Result<Report, SetupError> {
     if pending.is_none() {
         match Membership::of(host)? {
             Membership::None => nothing_runs(host)?,
-            Membership::Foreign { cluster } => return Err(in_foreign_cluster(&cluster)),
+            Membership::Foreign { cluster } => return Err(in_foreign_cluster(host, &cluster)),
             Membership::Ours { conf, .. } => return again(host, options, &conf),
         }
     }
@@ -161,22 +161,30 @@ fn begin(host: &Host, options: &Options, notes: &mut Vec<String>) -> Result<Pend
     let authkey = disk::random::<AUTHKEY_BYTES>()?;
     let conf = conf.to_string();
     let daemon = daemon_json(&cluster, host.peer_port, true);
-    let pki = |name: &str| format!("/etc/hafen/pki/{name}");
-    let (ca, ca_key, own, own_key) =
-        (pki(pki::CA_FILE), pki(pki::CA_KEY_FILE), pki(pki::HOST_FILE), pki(pki::HOST_KEY_FILE));
-    let mut files: Vec<(&str, &[u8], u32)> = vec![
-        (&ca, authority.certificate_pem().as_bytes(), 0o644),
-        (&ca_key, authority.key_pem().as_bytes(), 0o600),
-        (&own, certificate.as_bytes(), 0o644),
-        (&own_key, key.key_pem().as_bytes(), 0o600),
+    let mut files = pki_files(&authority, &key, &certificate);
+    files.extend([
         ("/etc/hafen/initial-cib.xml", cib.as_bytes(), 0o600),
         ("/etc/hafen/daemon.json", daemon.as_bytes(), 0o644),
         ("/etc/corosync/corosync.conf", conf.as_bytes(), 0o644),
-    ];
+    ]);
     if encrypted {
         files.push(("/etc/corosync/authkey", &authkey, 0o400));
     }
     Pending::begin(&host.paths, Operation::Init, &files)
+}
+
+/// The certificates and keys of a host: path, content and mode.
+pub(crate) fn pki_files<'a>(
+    authority: &'a Authority,
+    key: &'a HostKey,
+    certificate: &'a str,
+) -> Vec<(&'a str, &'a [u8], u32)> {
+    vec![
+        ("/etc/hafen/pki/ca.pem", authority.certificate_pem().as_bytes(), 0o644),
+        ("/etc/hafen/pki/ca-key.pem", authority.key_pem().as_bytes(), 0o600),
+        ("/etc/hafen/pki/host.pem", certificate.as_bytes(), 0o644),
+        ("/etc/hafen/pki/host-key.pem", key.key_pem().as_bytes(), 0o600),
+    ]
 }
 
 /// Puts the files in place and starts the services; takes everything back where Corosync will not have it.

@@ -71,7 +71,7 @@ pub fn join(host: &Host, options: &Options) -> Result<Report, SetupError> {
     if pending.is_none() {
         match Membership::of(host)? {
             Membership::None => nothing_runs(host)?,
-            Membership::Foreign { cluster } => return Err(in_foreign_cluster(&cluster)),
+            Membership::Foreign { cluster } => return Err(in_foreign_cluster(host, &cluster)),
             Membership::Ours { conf, fingerprint } => {
                 return again(host, options, &token, &conf, fingerprint);
             }
@@ -211,7 +211,7 @@ fn come_back(host: &Host, options: &Options, token: &Token, conf: &CorosyncConf)
     }
 }
 
-fn joiner(host: &Host, options: &Options, token: &Token, certificate_request: String) -> Joiner {
+pub(crate) fn joiner(host: &Host, options: &Options, token: &Token, certificate_request: String) -> Joiner {
     Joiner {
         secret: token.secret_hex(),
         name: host.name.clone(),
@@ -281,7 +281,7 @@ impl Asking<'_> {
     }
 }
 
-fn split_port(text: &str) -> Result<(String, u16), SetupError> {
+pub(crate) fn split_port(text: &str) -> Result<(String, u16), SetupError> {
     if text.parse::<std::net::IpAddr>().is_ok() {
         return Ok((text.to_owned(), PORT_DEFAULT));
     }
@@ -299,7 +299,7 @@ fn split_port(text: &str) -> Result<(String, u16), SetupError> {
     }
 }
 
-fn connect(token: &Token, name: &str, addresses: &[SocketAddr]) -> Result<PeerClient, SetupError> {
+pub(crate) fn connect(token: &Token, name: &str, addresses: &[SocketAddr]) -> Result<PeerClient, SetupError> {
     let mut first = None;
     for address in addresses {
         match PeerClient::connect_to_join(token, name, *address) {

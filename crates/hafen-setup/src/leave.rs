@@ -13,6 +13,7 @@ use hafen_scheduler::{explain, unmanaged_on};
 
 use crate::corosync_conf::{CorosyncConf, NodeEntry};
 use crate::host::{Host, parse_conf};
+use crate::membership::not_pacemakers;
 use crate::peer::{Credentials, has_other_certificates, is_being_taken_out, is_not_a_member};
 use crate::pending::{Pending, put_store_aside, replaced};
 use crate::request::PeerRequest;
@@ -197,6 +198,7 @@ pub fn leave_removed(host: &Host) -> Result<Left, SetupError> {
 
 fn go(host: &Host, last: bool, is_removed: bool) -> Result<Left, SetupError> {
     let _lock = host.lock()?;
+    not_pacemakers(host)?;
     if let Some(pending) = Pending::load(&host.paths)?
         && host.corosync_text()?.is_none_or(|text| !text.contains("hafen"))
     {
@@ -427,34 +429,7 @@ fn was_putting_aside(host: &Host) -> Result<bool, SetupError> {
 /// Puts the files of the cluster aside, so that this host can begin or join another one.
 fn put_aside(host: &Host) -> Result<Option<PathBuf>, SetupError> {
     let paths = &host.paths;
-    let mut kept = put_store_aside(paths, "left")?;
-    let files = [
-        // The certificate goes first: without it this host no longer takes itself for a member.
-        host.pki_dir()?.join(crate::pki::HOST_FILE),
-        host.pki_dir()?.join(crate::pki::RENEWAL_FILE),
-        host.pki_dir()?.join(crate::pki::HOST_KEY_FILE),
-        host.pki_dir()?.join(crate::pki::CA_FILE),
-        host.pki_dir()?.join(crate::pki::CA_KEY_FILE),
-        paths.corosync_conf(),
-        paths.corosync_conf_prepared(),
-        paths.authkey(),
-        paths.daemon_json(),
-        paths.initial_cib(),
-        paths.agreed_patterns(),
-    ];
-    for file in files {
-        let Some(bytes) = disk::read_optional(&file)? else { continue };
-        let folder = match &kept {
-            Some(folder) => folder.clone(),
-            None => kept.insert(replaced(paths, "left")?).clone(),
-        };
-        let name = file.file_name().unwrap_or_default();
-        disk::write_whole(&folder.join(name), &bytes, 0o600)?;
-        disk::remove(&file)?;
-    }
-    disk::remove_folder(&paths.tokens_dir())?;
-    disk::remove_folder(&paths.pending_dir())?;
-    interrupted::end_leaving(paths)?;
+    let kept = put_own_files_aside(host, &[paths.corosync_conf(), paths.authkey()])?;
     let state = paths.corosync_state_dir();
     if let Ok(entries) = fs::read_dir(&state) {
         // Ring ids of a cluster that is left.
@@ -464,5 +439,40 @@ fn put_aside(host: &Host) -> Result<Option<PathBuf>, SetupError> {
             disk::remove(&entry.path())?;
         }
     }
+    Ok(kept)
+}
+
+/// Moves Hafen's files of a cluster away, and `more`. Returns where they are.
+pub(crate) fn put_own_files_aside(host: &Host, more: &[PathBuf]) -> Result<Option<PathBuf>, SetupError> {
+    let paths = &host.paths;
+    let mut kept = put_store_aside(paths, "left")?;
+    let keys = [
+        // The certificate goes first: without it this host no longer takes itself for a member.
+        host.pki_dir()?.join(crate::pki::HOST_FILE),
+        host.pki_dir()?.join(crate::pki::RENEWAL_FILE),
+        host.pki_dir()?.join(crate::pki::HOST_KEY_FILE),
+        host.pki_dir()?.join(crate::pki::CA_FILE),
+        host.pki_dir()?.join(crate::pki::CA_KEY_FILE),
+    ];
+    let settings = [
+        paths.corosync_conf_prepared(),
+        paths.daemon_json(),
+        paths.initial_cib(),
+        paths.agreed_patterns(),
+        paths.at(crate::switch_over::SAVED_CIB),
+    ];
+    for file in keys.iter().chain(more).chain(&settings) {
+        let Some(bytes) = disk::read_optional(file)? else { continue };
+        let folder = match &kept {
+            Some(folder) => folder.clone(),
+            None => kept.insert(replaced(paths, "left")?).clone(),
+        };
+        let name = file.file_name().unwrap_or_default();
+        disk::write_whole(&folder.join(name), &bytes, 0o600)?;
+        disk::remove(file)?;
+    }
+    disk::remove_folder(&paths.tokens_dir())?;
+    disk::remove_folder(&paths.pending_dir())?;
+    interrupted::end_leaving(paths)?;
     Ok(kept)
 }

@@ -37,6 +37,8 @@ pub mod running;
 pub mod server;
 pub mod services;
 mod start;
+pub mod surroundings;
+pub mod switch_over;
 pub mod timing;
 pub mod token;
 pub mod tune;

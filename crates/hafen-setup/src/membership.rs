@@ -1,13 +1,11 @@
 //! Whether this host is in a cluster, and in whose.
 
-use crate::corosync_conf::CorosyncConf;
+use crate::corosync_conf::{CorosyncConf, NodeEntry};
 use crate::host::Host;
 use crate::pending::{Operation, Pending};
 use crate::pki::Authority;
+use crate::surroundings::{can_be_member, pacemaker_runs};
 use crate::{SetupError, disk, pki};
-
-/// A process of Pacemaker, as the kernel names it.
-const PACEMAKER: &str = "pacemaker-based";
 
 /// What this host is.
 #[derive(Debug)]
@@ -43,7 +41,7 @@ impl Membership {
                 Authority::load(&host.pki_dir()?).and_then(|authority| authority.fingerprint()).ok();
             return Ok(Self::Ours { conf: Box::new(conf), fingerprint });
         }
-        if is_example(&conf) {
+        if is_example(&conf.nodes()) {
             return Ok(Self::None);
         }
         Ok(Self::Foreign { cluster: conf.cluster_name().unwrap_or("without a name").to_owned() })
@@ -51,29 +49,35 @@ impl Membership {
 }
 
 /// Whether it is a configuration as Corosync's package brings it: one host, on the loopback interface.
-fn is_example(conf: &CorosyncConf) -> bool {
-    let nodes = conf.nodes();
+pub(crate) fn is_example(nodes: &[NodeEntry]) -> bool {
     let own = |address: &String| address.starts_with("127.") || address == "::1" || address == "localhost";
     nodes.len() <= 1 && nodes.iter().all(|node| node.addresses.values().all(own))
 }
 
 /// That this host is in another cluster.
-pub(crate) fn in_foreign_cluster(cluster: &str) -> SetupError {
+pub(crate) fn in_foreign_cluster(host: &Host, cluster: &str) -> SetupError {
+    if pacemaker_runs(&host.paths) {
+        return beside_pacemaker();
+    }
     SetupError::state(
         format!("this host is in the cluster '{cluster}' already, which Hafen did not set up"),
-        "Stop that cluster's services and move /etc/corosync/corosync.conf away, if it is not wanted any more",
+        "To take a Pacemaker cluster over, see 'hafen switch-over --help'. If it is not wanted any more, stop its services \
+         and move /etc/corosync/corosync.conf away",
+    )
+}
+
+fn beside_pacemaker() -> SetupError {
+    SetupError::state(
+        "Pacemaker runs on this host: it and Hafen would start the same resources",
+        "To take its cluster over while the resources keep running, start with 'hafen switch-over check'. If it manages \
+         nothing, stop it with 'systemctl disable --now pacemaker'",
     )
 }
 
 /// Refuses where something runs on this host that has no place beside Hafen, or belongs to a cluster without a corosync.conf.
 pub(crate) fn nothing_runs(host: &Host) -> Result<(), SetupError> {
-    let processes = std::fs::read_dir(host.paths.at("/proc")).into_iter().flatten().flatten();
-    let mut names = processes.filter_map(|process| std::fs::read_to_string(process.path().join("comm")).ok());
-    if names.any(|name| name.trim_end() == PACEMAKER) {
-        return Err(SetupError::state(
-            "Pacemaker runs on this host: it and Hafen would start the same resources",
-            "Stop it with 'systemctl disable --now pacemaker', then run this command again",
-        ));
+    if pacemaker_runs(&host.paths) {
+        return Err(beside_pacemaker());
     }
     let nodes = host.services.running_nodes();
     let others: Vec<&str> =
@@ -84,18 +88,41 @@ pub(crate) fn nothing_runs(host: &Host) -> Result<(), SetupError> {
             "To leave that cluster, stop it with 'systemctl stop corosync', then run this command again",
         ));
     }
-    Ok(())
+    can_be_member(host)
 }
 
 /// An interrupted run of this command; one of another command is refused.
 pub(crate) fn interrupted(host: &Host, wanted: Operation) -> Result<Option<Pending>, SetupError> {
     match Pending::load(&host.paths)? {
-        Some(pending) if pending.operation() != wanted => Err(SetupError::state(
+        Some(pending) if pending.operation() == wanted => Ok(Some(pending)),
+        Some(pending) if pending.operation() == Operation::SwitchOver => Err(switch_over_interrupted()),
+        Some(pending) => Err(SetupError::state(
             format!("'{}' was begun on this host and interrupted", pending.operation()),
             format!("Run '{}' again to complete it, or 'hafen leave' to drop it", pending.operation()),
         )),
-        other => Ok(other),
+        None => Ok(None),
     }
+}
+
+/// Refuses where Corosync and its files belong to Pacemaker.
+pub(crate) fn not_pacemakers(host: &Host) -> Result<(), SetupError> {
+    if Pending::begun(&host.paths) == Some(Operation::SwitchOver) {
+        return Err(switch_over_interrupted());
+    }
+    if pacemaker_runs(&host.paths) && !host.paths.daemon_json().exists() {
+        return Err(SetupError::state(
+            "this host is in a cluster of Pacemaker, not of Hafen",
+            "Nothing was changed",
+        ));
+    }
+    Ok(())
+}
+
+fn switch_over_interrupted() -> SetupError {
+    SetupError::state(
+        "the switch-over of this host was interrupted",
+        "Run its command again to complete it, or 'hafen switch-over cancel' to go back to Pacemaker",
+    )
 }
 
 #[cfg(test)]

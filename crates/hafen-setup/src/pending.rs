@@ -21,6 +21,8 @@ pub(crate) enum Operation {
     Init,
     /// `hafen join`
     Join,
+    /// `hafen switch-over`
+    SwitchOver,
 }
 
 impl std::fmt::Display for Operation {
@@ -28,6 +30,7 @@ impl std::fmt::Display for Operation {
         formatter.write_str(match self {
             Self::Init => "hafen init",
             Self::Join => "hafen join",
+            Self::SwitchOver => "hafen switch-over",
         })
     }
 }

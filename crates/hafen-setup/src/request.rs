@@ -94,6 +94,8 @@ pub enum PeerRequest {
         /// Which one.
         step: RenewalStep,
     },
+    /// What was Pacemaker's configuration when the switch-over began?
+    PacemakerCib,
 }
 
 /// A step of renewing the cluster's authority and all certificates. Authorities are named by the SHA-256 of their certificate.
@@ -267,6 +269,11 @@ pub enum PeerReply {
     },
     /// To `Renewal`.
     Renewal(RenewalState),
+    /// To `PacemakerCib`.
+    PacemakerCib {
+        /// The CIB.
+        xml: String,
+    },
 }
 
 /// A request of somebody who has a token.

@@ -13,6 +13,7 @@ use crate::request::{FileContent, JoinReply, JoinRequest, Joiner, PeerReply, Pee
 use crate::token::{Admission, TokenStore};
 use crate::{
     Paths, SetupError, agreed, change, clock, disk, facts, leave, measure, renewal, resolve, roster, running,
+    switch_over,
 };
 
 /// Hosts on Corosync, at most.
@@ -89,6 +90,7 @@ impl Service {
                 corosync: Some(host.services.corosync_version().unwrap_or_default()),
             }),
             PeerRequest::Renewal => Ok(PeerReply::Renewal(renewal::state(&host)?)),
+            PeerRequest::PacemakerCib => Ok(PeerReply::PacemakerCib { xml: switch_over::saved_cib(&host)? }),
             PeerRequest::Files => Ok(PeerReply::Files { files: agreed::list(&host)? }),
             PeerRequest::FetchFile { path } => Ok(PeerReply::File { content: agreed::fetch(&host, &path)? }),
             other => carry_out(&host, from, other).map(|()| PeerReply::Done),

@@ -21,8 +21,8 @@ const SERVICE_TIMEOUT: Duration = Duration::from_secs(90);
 const TOOL_TIMEOUT: Duration = Duration::from_secs(20);
 /// Between two looks at a program that runs.
 const LOOK_INTERVAL: Duration = Duration::from_millis(10);
-/// No more is read of what a program prints (64 KiB).
-const OUTPUT_BYTES_MAXIMUM: u64 = 64 << 10;
+/// No more is read of what a program prints (64 MiB: it may be a CIB).
+const OUTPUT_BYTES_MAXIMUM: u64 = 64 << 20;
 
 /// A service of a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,6 +33,8 @@ pub enum Service {
     QuorumDevice,
     /// Hafen's daemon.
     Hafen,
+    /// Pacemaker, for the switch-over.
+    Pacemaker,
 }
 
 impl Service {
@@ -42,6 +44,7 @@ impl Service {
             Self::Corosync => "corosync",
             Self::QuorumDevice => "corosync-qdevice",
             Self::Hafen => "hafen",
+            Self::Pacemaker => "pacemaker",
         }
     }
 }
@@ -74,6 +77,8 @@ pub struct Said {
     pub status: ExitStatus,
     /// Its output, and behind it what it wrote to standard error.
     pub text: String,
+    /// How much of `text` is its output, in bytes.
+    output_bytes: usize,
 }
 
 impl Services {
@@ -117,11 +122,13 @@ impl Services {
     /// # Errors
     /// When it does not start, with what was said about it.
     pub fn start(&self, service: Service) -> Result<(), SetupError> {
+        if self.manager == Manager::Systemd
+            && !run("systemctl", &["is-enabled", service.name()], SERVICE_TIMEOUT)?.status.success()
+        {
+            self.order(&["enable"], service)?;
+        }
         if self.runs(service)? {
             return Ok(());
-        }
-        if self.manager == Manager::Systemd {
-            self.order(&["enable"], service)?;
         }
         self.order(&["start"], service)
     }
@@ -162,6 +169,13 @@ impl Services {
 
     fn order(&self, words: &[&str], service: Service) -> Result<(), SetupError> {
         let mut arguments = words.to_vec();
+        if self.manager == Manager::Systemd
+            && service == Service::Corosync
+            && matches!(words, ["stop" | "restart"])
+        {
+            // Otherwise systemd would drain this host first, and the daemon may be the one that asks.
+            arguments.push("--job-mode=ignore-dependencies");
+        }
         arguments.push(service.name());
         let program: &Path = match &self.manager {
             Manager::Systemd => Path::new("systemctl"),
@@ -313,11 +327,27 @@ fn summary(said: &Said) -> String {
     if tail.is_empty() { said.status.to_string() } else { tail }
 }
 
+/// The standard output of a program that has to succeed.
+pub(crate) fn output(program: &Path, arguments: &[&str], timeout: Duration) -> Result<String, SetupError> {
+    let mut said = run(program, arguments, timeout)?;
+    if !said.status.success() {
+        return Err(SetupError::state(
+            format!("{} {}: {}", program.display(), arguments.join(" "), summary(&said)),
+            "",
+        ));
+    }
+    said.text.truncate(said.output_bytes);
+    Ok(said.text)
+}
+
 /// Runs a program to its end, or ends it.
 fn run(program: impl AsRef<OsStr>, arguments: &[&str], timeout: Duration) -> Result<Said, SetupError> {
     let path = PathBuf::from(program.as_ref());
     let child = Command::new(&path)
         .args(arguments)
+        // With these, Pacemaker's tools would work on a file and not on the cluster.
+        .env_remove("CIB_file")
+        .env_remove("CIB_shadow")
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -335,7 +365,8 @@ fn run(program: impl AsRef<OsStr>, arguments: &[&str], timeout: Duration) -> Res
     };
     let take =
         |reader: mpsc::Receiver<String>| reader.recv_timeout(Duration::from_secs(1)).unwrap_or_default();
-    Ok(Said { status, text: take(output) + &take(errors) })
+    let output = take(output);
+    Ok(Said { status, output_bytes: output.len(), text: output + &take(errors) })
 }
 
 /// Reads a pipe in a thread of its own: a service may keep it open longer than its starter lives.

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use hafen_client::{Client, Waiting};
 
 use crate::host::Host;
+use crate::membership::is_example;
 use crate::services::Service;
 use crate::{SetupError, clock, interrupted};
 
@@ -26,7 +27,10 @@ pub(crate) fn corosync(host: &Host, own_id: u32, others: &[u32]) -> Result<(), S
         members.contains(&own_id) && (others.is_empty() || others.iter().any(|id| members.contains(id)))
     };
     if host.services.runs(Service::Corosync)? {
-        if joined(&host.services.ring_members()?) {
+        // Debian starts Corosync with its example, whose only host has the number 1, too.
+        let (running, wanted) = (host.services.running_nodes(), host.corosync_conf()?.nodes());
+        let is_example = !running.is_empty() && is_example(&running) && running != wanted;
+        if !is_example && joined(&host.services.ring_members()?) {
             return Ok(());
         }
         // It runs with what was there before.

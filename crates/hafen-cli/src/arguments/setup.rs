@@ -1,4 +1,4 @@
-//! The command line of `hafen init`, `join`, `token`, `leave`, `remove`, `pki`, `files` and `quorum tune`.
+//! The command line of `hafen init`, `join`, `switch-over`, `token`, `leave`, `remove`, `pki`, `files` and `quorum tune`.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -65,6 +65,35 @@ pub(crate) struct JoinArguments {
     /// This host's address on a link, where the networks do not tell it; may be given several times
     #[arg(long = "address", value_name = "LINK=ADDRESS", value_parser = link_address)]
     pub(crate) addresses: Vec<(u8, String)>,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum SwitchOverCommand {
+    /// List what is in the way of a switch-over. Changes nothing
+    Check,
+    /// Put the cluster in maintenance mode, and replace Pacemaker on this host
+    ///
+    /// Prints the line to run on each other host. Run again, it completes what was interrupted and prints new lines.
+    Begin,
+    /// Replace Pacemaker on another host
+    Join {
+        /// The host that printed the token
+        #[arg(value_name = "HOST")]
+        target: String,
+        /// A file with the token (-: the standard input). Without it, the token is asked for
+        #[arg(long, value_name = "FILE")]
+        token_file: Option<PathBuf>,
+    },
+    /// End maintenance mode, once Hafen runs on all hosts and has found all resources
+    Finish {
+        /// Finish although resources would be started, stopped or moved
+        #[arg(long)]
+        force: bool,
+    },
+    /// Go back to Pacemaker on this host. The cluster must be in maintenance mode
+    ///
+    /// Pacemaker starts with the configuration that it had when it was stopped.
+    Cancel,
 }
 
 #[derive(Debug, Subcommand)]

@@ -12,6 +12,7 @@ mod explain;
 mod fence;
 mod files;
 mod lab;
+mod manual;
 mod net;
 mod node;
 mod process;
@@ -20,6 +21,7 @@ mod quorum;
 mod secret;
 mod setup;
 mod status;
+mod switch_over;
 mod text;
 mod token;
 mod vm;
@@ -35,6 +37,7 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
     match arguments.command {
         Command::Init(options) => setup::init(options),
         Command::Join(options) => setup::join(options),
+        Command::SwitchOver(command) => switch_over::run(command, connection),
         Command::Token { lifetime } => setup::token(&lifetime),
         Command::Leave { last, removed, assent } => setup::leave(last, removed, assent.yes),
         Command::Remove { targets } => setup::remove(&targets, connection),
@@ -69,6 +72,8 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Command::RingCheck => setup::ring_check(),
         Command::Executor(options) => process::executor(options),
         Command::InstallApplets { folder, with_crm } => process::install_applets(&folder, with_crm),
+        Command::Completion { shell } => manual::completion(shell),
+        Command::ManPages { folder } => manual::man_pages(&folder),
         Command::Ocf { name, action } => Ok(exit::status(hafen_ocf::main(&name, &action))),
     }
 }

@@ -1,0 +1,130 @@
+//! `hafen switch-over`.
+
+use std::collections::BTreeMap;
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+use hafen_agents::{AgentName, AgentPaths, FenceFamily, FindError, translated};
+use hafen_cib::{Cib, PairIds};
+use hafen_client::{Client, Waiting};
+use hafen_operations::{Cluster, Scope};
+use hafen_scheduler::Consequence;
+use hafen_setup::switch_over::{self, MAINTENANCE};
+use hafen_setup::{Host, SetupError, join};
+
+use super::setup::this_host;
+use super::token::given;
+use crate::arguments::{Connection, SwitchOverCommand};
+use crate::target;
+
+/// Between two looks whether all hosts have probed their resources.
+const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+
+pub(super) fn run(command: SwitchOverCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
+    let host = this_host()?;
+    match command {
+        SwitchOverCommand::Check => {
+            let cib = switch_over::check(&host, unusable_agents)?;
+            let (hosts, resources) = (cib.configured_nodes().count(), cib.primitives().count());
+            outln!("The cluster can be switched over (hosts: {hosts}, resources: {resources}).");
+            outln!("Install the package hafen on all hosts, then run on one: hafen switch-over begin");
+        }
+        SwitchOverCommand::Begin => {
+            let lines = switch_over::begin(&host, unusable_agents)?;
+            outln!(
+                "{} runs Hafen. Resources keep running, but nothing is recovered until you finish.",
+                host.name
+            );
+            outln!("Do not end maintenance mode by hand: resources could start a second time.");
+            for (name, line) in lines {
+                outln!("\nOn {name}, within an hour:\n{line}");
+            }
+            outln!("\nThen, on any host:\nhafen switch-over finish");
+        }
+        SwitchOverCommand::Join { target, token_file } => {
+            let token = given(None, token_file.as_deref())?;
+            switch_over::join(&host, &join::Options { host: target, token, addresses: BTreeMap::new() })?;
+            outln!("{} runs Hafen. After the last host, run: hafen switch-over finish", host.name);
+        }
+        SwitchOverCommand::Finish { force } => finish(&host, force, connection)?,
+        SwitchOverCommand::Cancel => {
+            let kept = switch_over::cancel(&host)?;
+            outln!("{} runs Pacemaker again, in maintenance mode.", host.name);
+            kept.inspect(|folder| outln!("Hafen's files are kept in {}.", folder.display()));
+            outln!("When Pacemaker runs on ALL hosts, end that mode: crm_attribute -n maintenance-mode -D");
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Agents that Pacemaker can run and Hafen cannot. One that is merely not installed here fails with both.
+fn unusable_agents(cib: &Cib) -> Vec<String> {
+    let paths = AgentPaths::default();
+    let unusable = cib.primitives().filter_map(|resource| {
+        let (provider, kind) =
+            (Some(resource.provider()).filter(|name| !name.is_empty()), resource.agent_type());
+        let is_built_in = matches!(FenceFamily::of(kind), FenceFamily::Meatware | FenceFamily::Null);
+        if resource.is_fencing_device() && (is_built_in || translated(kind, &BTreeMap::new()).is_some()) {
+            return None;
+        }
+        let fault = match AgentName::new(resource.class(), provider, kind).map(|agent| paths.find(&agent)) {
+            Err(error) => error.to_string(),
+            Ok(Err(error @ FindError::Replaced(_))) => error.to_string(),
+            Ok(_) => return None,
+        };
+        Some(format!("{}: {fault}", resource.id()))
+    });
+    unusable.collect()
+}
+
+/// Ends maintenance mode, if that leaves everything as it is.
+fn finish(host: &Host, force: bool, connection: &Connection) -> anyhow::Result<()> {
+    switch_over::must_have_begun(host)?;
+    let mut client = target::connect(connection)?;
+    await_all_hosts(&mut client, Duration::from_secs(connection.timeout_seconds.into()))?;
+    let mut cluster = Cluster::of_daemon(client).by(target::origin("switch-over finish"));
+    let manage = |cluster: &mut Cluster| {
+        let options = cluster.holder(Scope::Cluster, "")?;
+        cluster.set_attribute(&options, PairIds::default(), MAINTENANCE, "false")
+    };
+    let cib = cluster.cib(false)?;
+    let ((), preview) = cluster.forecast(manage)?;
+    // A fence device runs inside the cluster manager, so it ended with Pacemaker.
+    let is_device = |one: &Consequence| {
+        cib.fencing_devices().any(|device| one.subject.split(':').next() == Some(device.id()))
+    };
+    let changes = preview.consequences.iter().filter(|one| !is_device(one));
+    let changes: String = changes.map(|one| format!("\n  {one}")).collect();
+    if !changes.is_empty() && !force {
+        let what = format!("the end of maintenance mode would lead to this:{changes}\nNothing was changed");
+        let fix = "'hafen explain RESOURCE' says why. Change the configuration, or accept this with --force";
+        return Err(SetupError::state(what, fix).into());
+    }
+    manage(&mut cluster)?;
+    outln!("Hafen manages the cluster now.{changes}");
+    outln!("To replace Pacemaker's tools, run on each host: apt install hafen-pacemaker");
+    Ok(())
+}
+
+fn await_all_hosts(client: &mut Client, timeout: Duration) -> anyhow::Result<()> {
+    let end = Instant::now() + timeout;
+    let _waiting = Waiting::new("all hosts to report what they run");
+    loop {
+        let status = client.status()?;
+        let absent = status
+            .hosts
+            .iter()
+            .filter(|one| !["online", "standby", "maintenance"].contains(&one.state.as_str()));
+        let absent: Vec<&str> = absent.map(|one| one.name.as_str()).collect();
+        let error = match status.waiting_for {
+            _ if !absent.is_empty() => SetupError::state(
+                format!("Hafen does not run on {} yet", absent.join(", ")),
+                "'hafen switch-over begin' on this host prints the line to run there",
+            ),
+            Some(what) => SetupError::state(format!("the cluster still waits for {what}"), "Try again"),
+            None => return Ok(()),
+        };
+        anyhow::ensure!(Instant::now() < end, error);
+        std::thread::sleep(LOOK_INTERVAL);
+    }
+}

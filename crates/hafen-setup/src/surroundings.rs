@@ -1,0 +1,135 @@
+//! What else on a host gets in Hafen's way: Pacemaker, a port that is taken, a missing group, a full disk.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use crate::{Host, Paths, SetupError};
+
+/// Processes of Pacemaker, as the kernel names them.
+const PACEMAKER: [&str; 2] = ["pacemakerd", "pacemaker-based"];
+/// Corosync's port on its first link.
+const COROSYNC_PORT: u16 = 5405;
+/// The state of a listening socket in `/proc/net/tcp`.
+const LISTENING: &str = "0A";
+/// A new member needs this much room for its store, in MiB.
+const FREE_MIB_MINIMUM: u64 = 16;
+
+/// The folder and name of each process in the same PID namespace as `/proc`. Containers have their own clusters.
+fn processes(paths: &Paths) -> impl Iterator<Item = (PathBuf, String)> {
+    let namespace = |process: &Path| fs::read_link(process.join("ns/pid")).ok();
+    let own = namespace(&paths.at("/proc/self"));
+    let folders = fs::read_dir(paths.at("/proc")).into_iter().flatten().flatten().map(|entry| entry.path());
+    folders.filter(move |folder| namespace(folder) == own).filter_map(|folder| {
+        let name = fs::read_to_string(folder.join("comm")).ok()?;
+        Some((folder, name.trim_end().to_owned()))
+    })
+}
+
+/// Whether Pacemaker runs on this host. Hafen's tools of the same names do not count.
+pub fn pacemaker_runs(paths: &Paths) -> bool {
+    let is_hafen =
+        |folder: &Path| fs::read_link(folder.join("exe")).is_ok_and(|path| path.ends_with("hafen"));
+    processes(paths).any(|(folder, name)| PACEMAKER.contains(&name.as_str()) && !is_hafen(&folder))
+}
+
+/// The name of the program that listens on a port of `tcp` or `udp`.
+fn owner_of(paths: &Paths, protocol: &str, port: u16) -> Option<String> {
+    let table = |name: &str| fs::read_to_string(paths.at("/proc/net").join(name)).unwrap_or_default();
+    let sockets = table(protocol) + &table(&format!("{protocol}6"));
+    let socket = sockets.lines().find_map(|line| {
+        let fields: Vec<&str> = line.split_whitespace().collect();
+        let [_, address, _, state, _, _, _, _, _, inode, ..] = fields[..] else { return None };
+        let listens = address.ends_with(&format!(":{port:04X}")) && (protocol == "udp" || state == LISTENING);
+        listens.then(|| PathBuf::from(format!("socket:[{inode}]")))
+    })?;
+    let holds = |folder: &Path| {
+        let mut files = fs::read_dir(folder.join("fd")).into_iter().flatten().flatten();
+        files.any(|file| fs::read_link(file.path()).is_ok_and(|target| target == socket))
+    };
+    processes(paths).find(|(folder, _)| holds(folder)).map(|(_, name)| name)
+}
+
+fn port_is_free(paths: &Paths, protocol: &str, port: u16, user: &str) -> Result<(), SetupError> {
+    match owner_of(paths, protocol, port) {
+        Some(owner) if !owner.starts_with(user) => Err(SetupError::state(
+            format!("{} port {port} is taken by {owner}, and {user} needs it", protocol.to_uppercase()),
+            format!("Stop {owner}, or give it another port"),
+        )),
+        _ => Ok(()),
+    }
+}
+
+fn has_room(paths: &Paths) -> Result<(), SetupError> {
+    let store = paths.store_dir();
+    let Some(disk) = store.ancestors().find_map(|folder| rustix::fs::statvfs(folder).ok()) else {
+        return Ok(());
+    };
+    if disk.f_bavail.saturating_mul(disk.f_frsize) >= FREE_MIB_MINIMUM << 20 {
+        return Ok(());
+    }
+    Err(SetupError::state(
+        format!("the file system of {} is full", store.display()),
+        format!("Free at least {FREE_MIB_MINIMUM} MiB there, then run this command again"),
+    ))
+}
+
+/// Refuses where the services of a new member would not work.
+pub(crate) fn can_be_member(host: &Host) -> Result<(), SetupError> {
+    port_is_free(&host.paths, "tcp", host.peer_port, "hafen")?;
+    port_is_free(&host.paths, "udp", COROSYNC_PORT, "corosync")?;
+    has_room(&host.paths)
+}
+
+/// What the status of a running host warns of, each with its fix.
+pub fn warnings(host: &Host) -> Vec<String> {
+    let mut all = Vec::new();
+    if pacemaker_runs(&host.paths) {
+        all.push(
+            "Pacemaker runs beside Hafen, and may start resources a second time. Do not stop it the usual way, which \
+             stops them: run `pkill -KILL ^pacemaker`"
+                .to_owned(),
+        );
+    }
+    if let Err(error) = port_is_free(&host.paths, "tcp", host.peer_port, "hafen") {
+        all.push(error.to_string());
+    }
+    let groups = fs::read_to_string(host.paths.at("/etc/group"));
+    if groups.is_ok_and(|groups| !groups.lines().any(|line| line.starts_with("haclient:"))) {
+        all.push(
+            "the group haclient is missing, so only root can use the cluster. Run `dpkg-reconfigure hafen`, or add \
+             the group and restart hafen"
+                .to_owned(),
+        );
+    }
+    all.into_iter().map(|text| format!("on {}, {text}", host.name)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::{TcpListener, UdpSocket};
+
+    use super::*;
+    use crate::disk;
+
+    #[test]
+    fn the_program_that_has_a_port_is_named() {
+        let own = fs::read_to_string("/proc/self/comm").unwrap();
+        let (tcp, udp) = (TcpListener::bind("127.0.0.1:0").unwrap(), UdpSocket::bind("127.0.0.1:0").unwrap());
+        for (protocol, address) in [("tcp", tcp.local_addr()), ("udp", udp.local_addr())] {
+            let port = address.unwrap().port();
+            let text = port_is_free(&Paths::default(), protocol, port, "corosync").unwrap_err().to_string();
+            assert!(text.contains(&format!("port {port} is taken by {}", own.trim())), "{text}");
+            assert!(port_is_free(&Paths::default(), protocol, port, own.trim()).is_ok());
+        }
+    }
+
+    #[test]
+    fn our_own_tool_is_not_pacemaker() {
+        let root = tempfile::tempdir().unwrap();
+        let paths = Paths::new(root.path());
+        disk::write_whole(&paths.at("/proc/7/comm"), b"pacemakerd\n", 0o644).unwrap();
+        assert!(pacemaker_runs(&paths));
+        std::os::unix::fs::symlink("/usr/sbin/hafen", paths.at("/proc/7/exe")).unwrap();
+        assert!(!pacemaker_runs(&paths));
+    }
+}

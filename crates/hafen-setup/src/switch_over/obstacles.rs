@@ -1,0 +1,89 @@
+//! What in a Pacemaker cluster would not work with Hafen.
+
+use hafen_cib::views::Resource;
+use hafen_cib::{Cib, checks, upgrade};
+
+use crate::corosync_conf::{self, CorosyncConf};
+
+/// Everything that is in the way of a switch-over, a sentence for each. `cib` is the live one, with its status.
+pub(super) fn obstacles(cib: &Cib, conf: &CorosyncConf) -> Vec<String> {
+    let wrong = corosync_conf::check(conf).into_iter().filter(|finding| finding.is_error);
+    let mut found: Vec<String> = wrong.map(|finding| format!("corosync.conf: {finding}")).collect();
+    for node in conf.nodes() {
+        let name = &node.name;
+        if cib.configured_node(name).is_none_or(|known| known.id() != node.id.to_string()) {
+            found.push(format!(
+                "corosync.conf: node {} needs the name and nodeid by which Pacemaker knows it",
+                node.id
+            ));
+        } else if !cib.node_state(name).is_some_and(|state| state.is_member() && state.is_peer()) {
+            found.push(format!(
+                "Pacemaker does not run on {name}. Start it there. If the switch-over has begun there, use the line that \
+                 'hafen switch-over begin' prints there"
+            ));
+        }
+    }
+    if cib.property_boolean("have-watchdog") {
+        found.push("SBD is in use, and it needs Pacemaker. Change to other fence devices first".to_owned());
+    }
+    let bundles = cib.resources().into_iter().flat_map(|section| section.children_named("bundle"));
+    found.extend(
+        bundles.filter_map(|bundle| Some(format!("{}: Hafen does not manage bundles", bundle.id()?))),
+    );
+    found.extend(cib.primitives().filter_map(|one| Some(format!("{}: {}", one.id(), unsupported(one)?))));
+    found.extend(upgrade::losses(cib).iter().map(ToString::to_string));
+    let mut upgraded = cib.clone();
+    upgrade::upgrade(&mut upgraded);
+    found.extend(checks::errors(&upgraded).iter().map(ToString::to_string));
+    found
+}
+
+fn unsupported(resource: Resource<'_>) -> Option<&'static str> {
+    match (resource.provider(), resource.agent_type()) {
+        ("pacemaker", "remote") => Some("Hafen does not manage remote nodes"),
+        ("pacemaker", "controld" | "o2cb") => Some("DLM asks Pacemaker for fencing, and cannot ask Hafen"),
+        _ => resource.meta("remote-node").map(|_| "Hafen does not manage guest nodes"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const CONF: &str = "totem {\nversion: 2\ncluster_name: web\n}\nquorum {\nprovider: corosync_votequorum\n}\n\
+        nodelist {\nnode {\nname: a\nnodeid: 1\nring0_addr: 10.0.0.1\n}\n}\n";
+    const CIB: &str = r#"<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config>
+        <cluster_property_set id="o"><nvpair id="w" name="have-watchdog" value="false"/>
+        <nvpair id="s" name="stonith-enabled" value="no"/></cluster_property_set></crm_config>
+        <nodes><node id="1" uname="a"/></nodes>
+        <resources><primitive id="r" class="ocf" provider="pacemaker" type="Dummy"></primitive></resources><constraints/>
+        </configuration><status><node_state id="1" uname="a" in_ccm="true" crmd="online"/></status></cib>"#;
+
+    fn found(old: &str, new: &str) -> String {
+        let cib = Cib::parse(&CIB.replace(old, new)).unwrap();
+        obstacles(&cib, &CONF.replace(old, new).parse().unwrap()).join("\n")
+    }
+
+    #[test]
+    fn each_obstacle_is_named() {
+        assert_eq!(found("Dummy", "Stateful"), "");
+        assert_eq!(
+            found(r#""true" crmd="online""#, r#""1700000000" crmd="1700000000""#),
+            "",
+            "as Pacemaker 3 writes it"
+        );
+        let guest = r#"<meta_attributes id="m"><nvpair id="g" name="remote-node" value="b"/></meta_attributes></primitive>"#;
+        for (old, new, text) in [
+            ("online", "offline", "does not run on a"),
+            ("name: a", "name: b", "node 1 needs the name"),
+            ("false", "true", "SBD"),
+            ("Dummy", "controld", "r: DLM"),
+            ("Dummy", "remote", "remote nodes"),
+            ("</primitive>", guest, "guest nodes"),
+            ("</resources>", r#"<bundle id="b"><docker image="i"/></bundle></resources>"#, "bundles"),
+            (r#""ocf" provider="pacemaker""#, r#""nagios""#, "nagios"),
+        ] {
+            assert!(found(old, new).contains(text), "{new}: {}", found(old, new));
+        }
+    }
+}

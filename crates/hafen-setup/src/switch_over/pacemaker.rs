@@ -1,0 +1,97 @@
+//! The Pacemaker on this host, through its own tools.
+
+use std::time::Duration;
+
+use hafen_cib::{Cib, Document, Element};
+
+use super::{MAINTENANCE, parse};
+use crate::services::Service;
+use crate::surroundings::pacemaker_runs;
+use crate::{Host, SetupError};
+
+/// How long a tool may take, also to wait until Pacemaker is idle.
+const TIMEOUT: Duration = Duration::from_secs(300);
+
+/// By its full path: Hafen's tool of the same name may come first in `PATH`.
+fn tool(host: &Host, name: &str, arguments: &[&str]) -> Result<String, SetupError> {
+    let program = host.paths.at("/usr/sbin").join(name);
+    if !program.exists() {
+        let what = format!("{} is missing", program.display());
+        return Err(SetupError::state(what, "Install it: apt install pacemaker-cli-utils"));
+    }
+    crate::services::output(&program, arguments, TIMEOUT)
+}
+
+/// The live CIB, with its status.
+pub(super) fn cib(host: &Host) -> Result<Cib, SetupError> {
+    if !pacemaker_runs(&host.paths) {
+        return Err(SetupError::state(
+            "Pacemaker does not run on this host",
+            "Start it with 'systemctl start pacemaker'. For a new cluster, use 'hafen init'",
+        ));
+    }
+    parse(&tool(host, "cibadmin", &["--query"])?)
+}
+
+/// Has Pacemaker let go of all resources, and returns its configuration.
+pub(super) fn enter_maintenance(host: &Host) -> Result<Cib, SetupError> {
+    // Before, too: maintenance mode would leave a move half done.
+    tool(host, "crm_resource", &["--wait"])?;
+    tool(host, "crm_attribute", &["--type", "crm_config", "--name", MAINTENANCE, "--update", "true"])?;
+    tool(host, "crm_resource", &["--wait"])?;
+    cib_in_maintenance(host)
+}
+
+/// The configuration, if Pacemaker itself says that it manages nothing: it stops what it manages when it is stopped.
+pub(super) fn cib_in_maintenance(host: &Host) -> Result<Cib, SetupError> {
+    let mut cib = cib(host)?;
+    if !cib.property_boolean(MAINTENANCE) {
+        return Err(SetupError::state(
+            "Pacemaker is not in maintenance mode, so stopping it would stop resources",
+            "Run 'hafen switch-over begin' on one host first. If you did, set maintenance-mode=true in Pacemaker again",
+        ));
+    }
+    let status = Document::parse(&tool(host, "crm_mon", &["--output-as=xml"])?)
+        .map_err(|error| SetupError::state(format!("the output of crm_mon cannot be read: {error}"), ""))?;
+    let is_managed = |one: &Element<'_>| one.name() == "resource" && one.attribute("managed") == Some("true");
+    if let Some(id) = status.root().descendants().filter(is_managed).find_map(Element::id) {
+        return Err(SetupError::state(
+            format!("Pacemaker is in maintenance mode, but still manages {id} and would stop it"),
+            "Remove its meta attributes is-managed and maintenance, then run this command again",
+        ));
+    }
+    if let Some(status) = cib.status().map(Element::node) {
+        cib.document_mut().remove(status);
+    }
+    cib.status_or_new();
+    Ok(cib)
+}
+
+/// With hafen-pacemaker, the program and the unit of that name are Hafen's.
+fn is_installed(host: &Host) -> bool {
+    host.paths.at("/usr/sbin/pacemakerd").symlink_metadata().is_ok_and(|file| file.is_file())
+}
+
+pub(super) fn must_be_installed(host: &Host) -> Result<(), SetupError> {
+    if is_installed(host) {
+        return Ok(());
+    }
+    Err(SetupError::state(
+        "Pacemaker is not installed",
+        "Install it first: apt install pacemaker pacemaker-cli-utils. It does not start while this host runs Hafen",
+    ))
+}
+
+/// Stops it, also for the next boot.
+pub(super) fn stop(host: &Host) -> Result<(), SetupError> {
+    if is_installed(host) {
+        host.services.stop(Service::Pacemaker)?;
+    }
+    if pacemaker_runs(&host.paths) {
+        return Err(SetupError::state(
+            "Pacemaker still runs: its service did not start it",
+            "Stop it with 'pacemakerd -S', then run this command again",
+        ));
+    }
+    Ok(())
+}
