@@ -5,6 +5,7 @@
 //! What an operation would lead to, a draft tells: [`Cluster::forecast`].
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
+pub mod alerts;
 mod attributes;
 mod cluster;
 mod commit;

@@ -155,7 +155,7 @@ impl Problem {
 }
 
 /// As many names as are told in a line.
-fn names(ids: &[impl AsRef<str>]) -> String {
+pub(crate) fn names(ids: &[impl AsRef<str>]) -> String {
     let more = ids.len().saturating_sub(NAMES_MAXIMUM);
     let told: Vec<&str> = ids.iter().take(NAMES_MAXIMUM).map(AsRef::as_ref).collect();
     let more = if more > 0 { format!(" and {more} more") } else { String::new() };

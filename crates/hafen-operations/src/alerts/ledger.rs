@@ -1,0 +1,85 @@
+//! What was reported and what waits for delivery: the state that passes from one sender to the next.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use hafen_protocol::client::StatusReport;
+use serde::{Deserialize, Serialize};
+
+use super::{Message, Severity};
+
+/// The transient node attribute in which a host publishes the ledger.
+pub const LEDGER_ATTRIBUTE: &str = "#hafen-alerts";
+/// An attribute holds 64 KiB.
+const PUBLISHED_BYTES_MAXIMUM: usize = 60_000;
+
+/// What was reported, and what waits for delivery.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Ledger {
+    /// Grows with each change. Of two ledgers the one with the higher revision counts.
+    pub revision: u64,
+    /// The error of the last attempt, for each target where it failed.
+    pub errors: BTreeMap<String, String>,
+    /// When each target last accepted a message, in milliseconds since the Unix epoch.
+    pub delivered_ms: BTreeMap<String, u64>,
+    /// The causes that last or ended recently, by key.
+    pub(super) records: BTreeMap<String, Record>,
+    /// The oldest first.
+    pub(super) queue: VecDeque<Queued>,
+}
+
+/// A cause that was reported.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Record {
+    /// Its end is yet to be reported.
+    pub(super) open: bool,
+    /// Another host reports it.
+    pub(super) silent: bool,
+    pub(super) severity: Severity,
+    /// How often it occurred without a quiet period in between.
+    pub(super) count: u32,
+    /// When it was last reported, in milliseconds since the Unix epoch.
+    pub(super) at_ms: u64,
+}
+
+/// A message, and the targets that have not accepted it yet.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Queued {
+    pub(super) message: Message,
+    pub(super) targets: BTreeSet<String>,
+}
+
+impl Ledger {
+    /// The newest ledger that a host has published.
+    #[must_use]
+    pub fn of_cluster(status: &StatusReport) -> Self {
+        let all = status.hosts.iter().filter_map(|host| Self::parse(host.attributes.get(LEDGER_ATTRIBUTE)?));
+        all.max_by_key(|ledger| ledger.revision).unwrap_or_default()
+    }
+
+    /// How many messages wait for a target.
+    #[must_use]
+    pub fn waiting(&self, target: &str) -> usize {
+        self.queue.iter().filter(|queued| queued.targets.contains(target)).count()
+    }
+
+    pub(super) fn parse(text: &str) -> Option<Self> {
+        serde_json::from_str(text).ok()
+    }
+
+    /// The value of the attribute. What does not fit stays with this host: first old messages, then records.
+    pub(super) fn published(&self) -> String {
+        let mut copy = self.clone();
+        loop {
+            let text = serde_json::to_string(&copy).unwrap_or_default();
+            if text.len() <= PUBLISHED_BYTES_MAXIMUM || copy.queue.is_empty() && copy.records.is_empty() {
+                return text;
+            }
+            if copy.queue.pop_front().is_none() {
+                let kept = copy.records.len() * 3 / 4;
+                copy.records = copy.records.into_iter().take(kept).collect();
+            }
+        }
+    }
+}
