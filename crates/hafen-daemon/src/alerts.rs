@@ -32,10 +32,8 @@ pub(crate) struct Alerts {
 
 impl Alerts {
     pub(crate) fn new() -> Self {
-        let passwd = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
-        let user = USERS.iter().find_map(|name| user_of(&passwd, name)).unwrap_or(NOBODY);
         Self {
-            user: rustix::process::geteuid().is_root().then_some(user),
+            user: user(),
             sequence: 0,
             turns: Arc::new(Semaphore::new(RUNNING_MAXIMUM)),
             places: Arc::new(Semaphore::new(WAITING_MAXIMUM)),
@@ -73,6 +71,13 @@ impl Alerts {
             drop(place);
         });
     }
+}
+
+/// The user and group that run the programs of alerts; none if this process is not root.
+pub(crate) fn user() -> Option<(u32, u32)> {
+    let passwd = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
+    let user = USERS.iter().find_map(|name| user_of(&passwd, name)).unwrap_or(NOBODY);
+    rustix::process::geteuid().is_root().then_some(user)
 }
 
 /// User and group of a name.

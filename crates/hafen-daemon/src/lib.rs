@@ -17,6 +17,7 @@ mod executor;
 mod fencing;
 mod log;
 mod memory;
+mod notify;
 #[cfg(feature = "corosync")]
 mod peer;
 mod place;
@@ -29,4 +30,5 @@ mod users;
 
 pub use config::{BOOT_ID_VARIABLE, BusConfig, DaemonConfig, HostEntry, WatchdogSettings};
 pub use error::DaemonError;
+pub use notify::deliver;
 pub use shell::run;

@@ -27,6 +27,7 @@ use crate::executor::{self, Link, LinkEvent, to_operation};
 use crate::fencing::{Fencing, Next};
 use crate::log::EventLog;
 use crate::memory::{Memory, next_incarnation};
+use crate::notify::Notify;
 use crate::place::Watch;
 use crate::storage::{self, Storage};
 use crate::usage;
@@ -69,6 +70,7 @@ async fn serve(config: DaemonConfig) -> Result<(), DaemonError> {
     let mut signals = signal(SignalKind::terminate()).map_err(DaemonError::system("await", "signals"))?;
     loop {
         let pause = shell.drain();
+        shell.notify.exchange(&shell.node, &mut shell.log);
         if let Some(reason) = &shell.exit {
             tracing::error!("the daemon ends: {reason}");
             shell.release_watchdog().await;
@@ -118,6 +120,7 @@ struct Shell {
     engine: Option<(Engine, MemberId)>,
     storage: Storage,
     alerts: Alerts,
+    notify: Notify,
     storage_failures: u64,
     link: Link,
     /// The connection to the executor; none while there is none.
@@ -180,6 +183,7 @@ impl Shell {
             engine: Some((engine, member)),
             storage: storage.map_err(DaemonError::system("start", "the storage thread"))?,
             alerts: Alerts::new(),
+            notify: Notify::new(config),
             storage_failures: 0,
             link: executor::start(config.executor_socket(), executor_command(config)?),
             connection: None,
@@ -326,7 +330,10 @@ impl Shell {
             }
             Output::Reply { request, reply } => self.reply(request, *reply),
             Output::Alert(call) => self.alerts.tell(*call),
-            Output::Event(event) => self.log.add(*event),
+            Output::Event(event) => {
+                self.notify.event(&self.node, &event);
+                self.log.add(*event);
+            }
             Output::ConfigurationChanged(change) => self.log.save_change(change),
             Output::SaveInput { number, cib, now } => self.log.save_input(number, cib.to_xml(), now),
             Output::Watchdog { feed, timeout_ms, limit_ms } => {

@@ -1,0 +1,123 @@
+//! The shell around [`hafen_operations::alerts::Notifier`]. The daemon's loop only passes on what it has at hand; a thread, which
+//! starts with the first target, does the rest.
+
+mod delivery;
+mod mail;
+mod program;
+mod worker;
+
+use std::collections::BTreeMap;
+use std::sync::mpsc::{Receiver, SyncSender};
+
+use hafen_node::Node;
+use hafen_node::history::may_be_active;
+use hafen_node::replica::{HostState, Replica};
+use hafen_operations::alerts::{Input, LEDGER_ATTRIBUTE, Role, Signal, configured};
+use hafen_protocol::client::{Event, EventResult};
+
+pub use self::delivery::deliver;
+use self::worker::Item;
+use crate::config::DaemonConfig;
+use crate::log::EventLog;
+
+/// The loop's side of alerting. It never waits.
+pub(crate) struct Notify {
+    config: DaemonConfig,
+    worker: Option<(SyncSender<Item>, Receiver<Event>)>,
+    has_targets: bool,
+    /// This and the next two: what the worker was last told.
+    digest: String,
+    role: Role,
+    published: BTreeMap<String, String>,
+}
+
+impl Notify {
+    pub(crate) fn new(config: &DaemonConfig) -> Self {
+        let (digest, role, published) = Default::default();
+        Self { config: config.clone(), worker: None, has_targets: false, digest, role, published }
+    }
+
+    /// Whether the worker had room for it.
+    fn send(&self, item: Item) -> bool {
+        self.worker.as_ref().is_some_and(|(items, _)| items.try_send(item).is_ok())
+    }
+
+    /// Tells the worker what has changed, and logs its events.
+    pub(crate) fn exchange(&mut self, node: &Node, log: &mut EventLog) {
+        let replica = node.replica();
+        if self.digest != replica.digest() {
+            self.configure(replica);
+        }
+        let Some((_, events)) = &self.worker else { return };
+        events.try_iter().for_each(|event| log.add(event));
+        if !self.has_targets {
+            return;
+        }
+        let role =
+            Role { quorate: node.quorate(), coordinator: node.is_coordinator(), settled: node.is_settled() };
+        if role != self.role && self.send(Item::Input(Input::Role(role))) {
+            self.role = role;
+        }
+        let hosts = replica.hosts.values();
+        let values: BTreeMap<&String, &String> = hosts
+            .filter_map(|host| Some((&host.uname, host.status.attributes.get(LEDGER_ATTRIBUTE)?)))
+            .collect();
+        if !values.iter().map(|(host, value)| (*host, *value)).eq(&self.published) {
+            let values: BTreeMap<_, _> =
+                values.into_iter().map(|(host, value)| (host.clone(), value.clone())).collect();
+            if self.send(Item::Input(Input::Published(values.clone()))) {
+                self.published = values;
+            }
+        }
+    }
+
+    fn configure(&mut self, replica: &Replica) {
+        let mut targets = configured(replica.cib());
+        targets.retain(|target| target.enabled);
+        self.has_targets = !targets.is_empty();
+        if self.has_targets && self.worker.is_none() {
+            let started = worker::start(&self.config);
+            self.worker = started.inspect_err(|error| tracing::error!("cannot send alerts: {error}")).ok();
+        }
+        if self.worker.is_none() || self.send(Item::Targets(targets)) {
+            replica.digest().clone_into(&mut self.digest);
+        }
+    }
+
+    /// Passes on an event of the node if it is a failure.
+    pub(crate) fn event(&self, node: &Node, event: &Event) {
+        if self.has_targets
+            && let Some(signal) = signal(node.replica(), event)
+            && !self.send(Item::Input(Input::Signal(signal)))
+        {
+            tracing::warn!("too many failures at once, there may be no alert for this one: {}", event.text);
+        }
+    }
+}
+
+fn signal(replica: &Replica, event: &Event) -> Option<Signal> {
+    let host = event.about_host.clone()?;
+    match event.kind.as_str() {
+        "result" if event.result == Some(EventResult::Failed) => {
+            // A probe that finds a running resource has an unexpected result, too.
+            let is_probe = event.operation.as_deref() == Some("monitor") && event.interval_ms.is_none();
+            Some(Signal::ResourceFailed { resource: event.resource.clone().filter(|_| !is_probe)?, host })
+        }
+        "host-lost" | "fence-start" if event.operation.as_deref() != Some("on") => {
+            let id = replica.host_by_name(&host)?;
+            let record = replica.hosts.get(&id)?;
+            let is_asked =
+                replica.fencings.values().any(|start| start.target == id && start.origin.is_some());
+            let is_lost = event.kind == "fence-start" || matches!(record.state, HostState::Unclean { .. });
+            let active = record.status.resources.iter().filter(|(_, history)| may_be_active(history));
+            let mut fencings = replica.fence_history.iter().map(|entry| &entry.start);
+            let before = fencings.rfind(|start| start.target == id && start.action != "on");
+            (is_lost && !is_asked).then(|| Signal::HostLost {
+                host,
+                ran: active.map(|(name, _)| name.clone()).collect(),
+                fenced_before: before.map(|start| start.id.clone()),
+            })
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,127 @@
+//! Delivering one message to one target. Test messages and real ones both go through [`deliver`].
+
+use std::io::ErrorKind;
+use std::process::Command;
+use std::time::Duration;
+
+use hafen_agents::secrets::Secrets;
+use hafen_operations::alerts::{Mail, Message, Target, Tls, Transport, Webhook};
+use serde_json::{Value, json};
+
+use super::{mail, program};
+
+const TIME_LIMIT: Duration = Duration::from_secs(30);
+/// Less than that, so that curl says what it waited for.
+const CURL_SECONDS: &str = "25";
+const ERROR_CHARS_MAXIMUM: usize = 300;
+const SENDMAIL: &str = "/usr/sbin/sendmail";
+/// Curl reads its configuration, which has the secrets, from standard input. It prints nothing, so the file with the payload
+/// takes the place of standard output.
+const PAYLOAD: &str = "/proc/self/fd/1";
+
+/// Delivers a message, and blocks for up to 30 s. Root does it as `hacluster`, or as `nobody` if there is no such user.
+///
+/// # Errors
+/// The cause in one line, without secrets.
+pub fn deliver(target: &Target, message: &Message) -> Result<(), String> {
+    let result = match &target.transport {
+        Transport::Mail(settings) => send_mail(settings, message),
+        Transport::Webhook(hook) => post(hook, message),
+        Transport::Command(path) => run_command(path, message),
+    };
+    result.map_err(|error| {
+        let secrets = Secrets::of(&target.transport.values().into_iter().collect(), &Default::default());
+        secrets.mask(error.trim()).replace(char::is_control, " ").chars().take(ERROR_CHARS_MAXIMUM).collect()
+    })
+}
+
+/// The message with the field `text`, in which Slack and Mattermost take `&`, `<` and `>` for markup.
+fn to_json(message: &Message) -> Value {
+    let mut value = json!(message);
+    let text = format!("{}\n\n{}", message.subject, message.body);
+    value["text"] = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").into();
+    value
+}
+
+/// Runs a program that must succeed, and returns its standard error. `remedy` is for a program that is missing.
+fn run(command: Command, input: &str, remedy: &str) -> Result<String, String> {
+    let name = command.get_program().to_string_lossy().into_owned();
+    match program::run(command, input, TIME_LIMIT) {
+        Ok((status, said)) if status.success() => Ok(said),
+        Ok((_, said)) if said.starts_with("curl: ") => {
+            Err(said.lines().next().unwrap_or_default().to_owned())
+        }
+        Ok((status, said)) => Err(format!("{name} failed ({status}) {said}")),
+        Err(error) => Err(match error.kind() {
+            ErrorKind::NotFound => format!("{name} was not found: {remedy}"),
+            ErrorKind::PermissionDenied => {
+                format!("{name}: permission denied: the user hacluster must be able to run it")
+            }
+            _ => format!("{name}: {error}"),
+        }),
+    }
+}
+
+fn run_command(path: &str, message: &Message) -> Result<(), String> {
+    let json = to_json(message);
+    let mut command = program::command(path);
+    for field in ["id", "cluster", "sender", "status", "severity", "subject", "body"] {
+        command
+            .env(format!("HAFEN_ALERT_{}", field.to_uppercase()), json[field].as_str().unwrap_or_default());
+    }
+    run(command, &format!("{json}\n"), "install it, and its interpreter, on every host").map(drop)
+}
+
+fn curl(options: &[(&str, &str)], payload: &str) -> Result<String, String> {
+    let mut config = format!("silent\nshow-error\ngloboff\noutput = /dev/null\nmax-time = {CURL_SECONDS}\n");
+    for (name, value) in options {
+        let value =
+            value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n").replace('\r', "\\r");
+        config += &if value.is_empty() { format!("{name}\n") } else { format!("{name} = \"{value}\"\n") };
+    }
+    let mut command = program::command("curl");
+    command.args(["-q", "--config", "-"]);
+    command.stdout(program::memory_file(payload).map_err(|error| error.to_string())?);
+    run(command, &config, "install it with `apt install curl`")
+}
+
+fn post(hook: &Webhook, message: &Message) -> Result<(), String> {
+    let data = format!("@{PAYLOAD}");
+    let mut options = vec![
+        ("url", hook.url.as_str()),
+        ("data-binary", &data),
+        ("user-agent", concat!("hafen/", env!("CARGO_PKG_VERSION"))),
+        ("write-out", "%{stderr}\n%{http_code}"),
+    ];
+    if !hook.headers.iter().any(|header| header.to_ascii_lowercase().starts_with("content-type:")) {
+        options.push(("header", "Content-Type: application/json"));
+    }
+    options.extend(hook.headers.iter().map(|header| ("header", header.as_str())));
+    options.extend(hook.ca_file.as_deref().map(|path| ("cacert", path)));
+    let said = curl(&options, &to_json(message).to_string())?;
+    match said.lines().next_back().unwrap_or_default() {
+        code if code.starts_with('2') => Ok(()),
+        code => Err(format!("the server answered with HTTP status {code}")),
+    }
+}
+
+fn send_mail(settings: &Mail, message: &Message) -> Result<(), String> {
+    let host = message.sender.replace(|char: char| !char.is_ascii_alphanumeric() && char != '.', "-");
+    let from = settings.from.clone().unwrap_or_else(|| format!("hafen@{host}"));
+    let text = mail::compose(message, &from, &settings.to);
+    let Some(smtp) = &settings.smtp else {
+        let mut command = program::command(settings.sendmail.as_deref().unwrap_or(SENDMAIL));
+        command.arg("-i").args(settings.from.iter().flat_map(|from| ["-f", from.as_str()]));
+        command.arg("--").args(&settings.to);
+        return run(command, &text, "install a mail server such as postfix, or use --smtp").map(drop);
+    };
+    // The path of the URL is the name for EHLO.
+    let url = format!("{}/{host}", smtp.url());
+    let login = smtp.login.as_ref().map(|(user, password)| format!("{user}:{password}"));
+    let mut options = vec![("url", url.as_str()), ("upload-file", PAYLOAD), ("mail-from", &from)];
+    options.extend(settings.to.iter().map(|address| ("mail-rcpt", address.as_str())));
+    options.extend((smtp.tls != Tls::None).then_some(("ssl-reqd", "")));
+    options.extend(login.as_deref().map(|login| ("user", login)));
+    options.extend(smtp.ca_file.as_deref().map(|path| ("cacert", path)));
+    curl(&options, &text.replace('\n', "\r\n")).map(drop)
+}

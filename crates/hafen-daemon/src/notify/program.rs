@@ -1,0 +1,88 @@
+//! Running a program that delivers a message: unprivileged, with a time limit, and without files on a disk that may be full.
+
+use std::fs::File;
+use std::io::{self, Read, Seek, Write};
+use std::os::unix::process::CommandExt;
+use std::process::{Command, ExitStatus, Stdio};
+use std::time::{Duration, Instant};
+
+use hafen_sys::{CommandHooks, Signal};
+use rustix::fs::{MemfdFlags, memfd_create};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// How much of a program's standard error is kept, and read at once.
+const ERROR_BYTES_MAXIMUM: usize = 64 << 10;
+
+/// A command with the environment of all deliveries.
+pub(super) fn command(program: &str) -> Command {
+    let mut command = Command::new(program);
+    command.env_clear().env("PATH", hafen_agents::TOOL_PATH).env("LC_ALL", "C.UTF-8");
+    command.current_dir("/").stdout(Stdio::null()).new_process_group();
+    command
+}
+
+/// A file in memory with this content.
+pub(super) fn memory_file(text: &str) -> io::Result<File> {
+    let mut file = File::from(memfd_create("alert", MemfdFlags::CLOEXEC)?);
+    file.write_all(text.as_bytes())?;
+    file.rewind()?;
+    Ok(file)
+}
+
+/// Runs a command with this standard input. Returns its status and its standard error.
+pub(super) fn run(mut command: Command, input: &str, limit: Duration) -> io::Result<(ExitStatus, String)> {
+    let (mut reader, writer) = io::pipe()?;
+    rustix::io::ioctl_fionbio(&reader, true)?;
+    if let Some((uid, gid)) = crate::alerts::user() {
+        // Scripts open /dev/stderr.
+        std::os::unix::fs::fchown(&writer, Some(uid), Some(gid))?;
+        command.uid(uid).gid(gid);
+    }
+    let mut child = command.stdin(memory_file(input)?).stderr(writer).spawn()?;
+    let deadline = Instant::now() + limit;
+    let (mut said, mut buffer) = (Vec::new(), vec![0; ERROR_BYTES_MAXIMUM]);
+    loop {
+        let status = child.try_wait()?;
+        let count = reader.read(&mut buffer).unwrap_or(0).min(ERROR_BYTES_MAXIMUM - said.len());
+        said.extend_from_slice(&buffer[..count]);
+        if let Some(status) = status {
+            return Ok((status, String::from_utf8_lossy(&said).into_owned()));
+        }
+        if Instant::now() >= deadline {
+            // The program may have left its group.
+            let _ = hafen_sys::kill_group(child.id(), Signal::KILL);
+            child.kill()?;
+            child.wait()?;
+            return Err(io::Error::new(
+                io::ErrorKind::TimedOut,
+                format!("killed after {} s", limit.as_secs()),
+            ));
+        }
+        std::thread::sleep(POLL_INTERVAL);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn script(text: &str, limit: Duration) -> io::Result<(ExitStatus, String)> {
+        let mut shell = command("sh");
+        shell.args(["-c", text]);
+        run(shell, "input", limit)
+    }
+
+    #[test]
+    fn a_program_that_hangs_is_killed() {
+        let error = script("sleep 600", Duration::from_millis(50)).expect_err("it hangs");
+        assert_eq!(error.kind(), io::ErrorKind::TimedOut);
+    }
+
+    #[test]
+    fn only_the_beginning_of_a_long_error_is_kept() {
+        let text = "cat >/dev/stderr; head -c 300000 /dev/zero >&2";
+        let (status, said) = script(text, Duration::from_secs(300)).expect("it ends");
+        assert!(status.success() && said.starts_with("input"));
+        assert_eq!(said.len(), ERROR_BYTES_MAXIMUM);
+    }
+}

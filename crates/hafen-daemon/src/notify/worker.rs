@@ -1,0 +1,147 @@
+//! The thread that runs the notifier. It is a client of its own daemon, and starts a thread for each delivery.
+
+use std::io::{self, Write};
+use std::path::PathBuf;
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::time::Duration;
+use std::{fs, thread};
+
+use hafen_client::Client;
+use hafen_operations::alerts::{
+    Configured, Input, LEDGER_ATTRIBUTE, Message, Notifier, Output, Saved, Scope,
+};
+use hafen_operations::{Cluster, Picture};
+use hafen_protocol::client::{AttributeMode, Event, Request};
+
+use super::deliver;
+use crate::config::DaemonConfig;
+use crate::{clock, private};
+
+/// Items that wait for the worker, and events that wait for the loop.
+const ITEMS_MAXIMUM: usize = 4096;
+const EVENTS_MAXIMUM: usize = 256;
+const STEP_INTERVAL: Duration = Duration::from_secs(1);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// What the worker is told.
+pub(super) enum Item {
+    Targets(Vec<Configured>),
+    Input(Input),
+}
+
+struct Worker {
+    host: String,
+    socket: PathBuf,
+    file: PathBuf,
+    targets: Vec<Configured>,
+    items: SyncSender<Item>,
+    events: SyncSender<Event>,
+}
+
+pub(super) fn start(config: &DaemonConfig) -> io::Result<(SyncSender<Item>, Receiver<Event>)> {
+    let (items, inbox) = sync_channel(ITEMS_MAXIMUM);
+    let (events, logged) = sync_channel(EVENTS_MAXIMUM);
+    let (host, socket, file) = (config.host.clone(), config.socket(), config.store_dir.join("alerts.json"));
+    let worker = Worker { host, socket, file, targets: Vec::new(), items: items.clone(), events };
+    thread::Builder::new().name("alerts".to_owned()).spawn(move || worker.run(&inbox))?;
+    Ok((items, logged))
+}
+
+impl Worker {
+    fn run(mut self, inbox: &Receiver<Item>) {
+        let saved = fs::read(&self.file).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
+        let mut notifier = Notifier::new(&self.host, saved.unwrap_or_default());
+        loop {
+            let first = if self.targets.is_empty() {
+                inbox.recv().ok()
+            } else {
+                inbox.recv_timeout(STEP_INTERVAL).ok()
+            };
+            for item in first.into_iter().chain(inbox.try_iter().take(ITEMS_MAXIMUM)) {
+                let input = match item {
+                    Item::Input(input) => input,
+                    Item::Targets(targets) => {
+                        self.targets = targets;
+                        Input::Targets(self.targets.iter().map(|target| target.name.clone()).collect())
+                    }
+                };
+                notifier.handle(clock::now(), input);
+            }
+            // The picture is never older than the time at which it is judged.
+            let now = clock::now();
+            let picture = if notifier.wants_picture(now) { self.look() } else { None };
+            for output in notifier.step(now, picture.as_ref()) {
+                if let Some(input) = self.carry_out(output) {
+                    notifier.handle(now, input);
+                }
+            }
+        }
+    }
+
+    fn look(&self) -> Option<Picture> {
+        let client = Client::connect(&self.socket, ANSWER_TIMEOUT).map_err(Into::into);
+        let seen = client.and_then(|client| Cluster::of_daemon(client).look());
+        let seen = seen.inspect_err(|error| tracing::warn!("cannot read the status for alerts: {error}"));
+        seen.ok().map(|(picture, _)| picture)
+    }
+
+    /// Returns the result of a delivery that could not begin.
+    fn carry_out(&self, output: Output) -> Option<Input> {
+        match output {
+            Output::Save(saved) => {
+                if let Err(error) = self.save(&saved) {
+                    tracing::warn!("cannot write {}: {error}", self.file.display());
+                }
+            }
+            Output::Publish(value) => {
+                let (name, mode) = (LEDGER_ATTRIBUTE.to_owned(), AttributeMode::Value);
+                let request = Request::SetAttribute { host: None, name, value, dampen_ms: None, mode };
+                let client = Client::connect(&self.socket, ANSWER_TIMEOUT);
+                if let Err(error) = client.and_then(|mut client| client.done(request)) {
+                    tracing::warn!("cannot share the state of alerts with the other hosts: {error}");
+                }
+            }
+            Output::Deliver { scope, target, message } => {
+                let error = self.begin(scope, &target, *message).err()?;
+                return Some(Input::Delivered(scope, target, Err(error)));
+            }
+            Output::Event { kind, target, text } => {
+                if kind != "alert-sent" {
+                    tracing::warn!("{text}");
+                }
+                let (wall_ms, host, kind) = (clock::now().wall_ms, self.host.clone(), kind.to_owned());
+                // A loop that is this far behind must not hold up deliveries.
+                let _ = self.events.try_send(Event {
+                    wall_ms,
+                    host,
+                    kind,
+                    subject: target,
+                    text,
+                    ..Event::default()
+                });
+            }
+        }
+        None
+    }
+
+    fn begin(&self, scope: Scope, name: &str, message: Message) -> Result<(), String> {
+        let found = self.targets.iter().find(|target| target.name == name).ok_or("the target was removed")?;
+        let (target, items) = (found.target.clone()?, self.items.clone());
+        let started = thread::Builder::new().name("alert".to_owned()).spawn(move || {
+            let result = deliver(&target, &message);
+            // The worker lives as long as the process.
+            let _ = items.send(Item::Input(Input::Delivered(scope, target.name, result)));
+        });
+        started.map(drop).map_err(|error| format!("cannot start a thread: {error}"))
+    }
+
+    /// Syncs the file: a host without quorum is about to lose power.
+    fn save(&self, saved: &Saved) -> io::Result<()> {
+        let new = self.file.with_extension("new");
+        let mut file = private::create(&new)?;
+        file.write_all(&serde_json::to_vec(saved)?)?;
+        file.sync_all()?;
+        fs::rename(&new, &self.file)?;
+        self.file.parent().map_or(Ok(()), |folder| fs::File::open(folder)?.sync_all())
+    }
+}
