@@ -11,16 +11,19 @@ use crate::arguments::Connection;
 use crate::exit::{Interrupted, NoCluster};
 
 /// Connects to the daemon that the user means: the socket of `HAFEN_SOCKET`; the lab's host of `--host`; this host's own
-/// daemon; else the first host of the lab that answers.
+/// daemon; else the first host of the lab that answers. With `--lab` it is always a host of that lab.
 pub(crate) fn connect(connection: &Connection) -> anyhow::Result<Client> {
     tell_waits(true);
     let timeout = Duration::from_secs(connection.timeout_seconds.into());
-    if let Some(path) = std::env::var_os(SOCKET_VARIABLE) {
+    if let Some(path) = std::env::var_os(SOCKET_VARIABLE).filter(|_| connection.lab.is_none()) {
         return Ok(Client::connect(&PathBuf::from(path), timeout)?);
     }
     let layout = Layout::chosen(connection.lab.as_deref());
     if let Some(host) = &connection.host {
         return Ok(Lab::open(&layout)?.client(host, timeout)?);
+    }
+    if connection.lab.is_some() {
+        return Ok(Lab::open(&layout)?.any_client(timeout)?.1);
     }
     let own = PathBuf::from(SOCKET_PATH);
     if !own.exists() && !layout.spec().exists() {
@@ -56,11 +59,16 @@ fn is_in_cluster() -> bool {
     Paths::default().daemon_json().try_exists().unwrap_or(true)
 }
 
+/// Whether commands without `--lab` may reach a cluster that is no lab.
+pub(crate) fn has_own_cluster() -> bool {
+    std::env::var_os(SOCKET_VARIABLE).is_some() || Path::new(SOCKET_PATH).exists() || is_in_cluster()
+}
+
 /// The lab whose hosts a command speaks to, where it does not speak to this host's own daemon.
 pub(crate) fn of_lab(connection: &Connection) -> anyhow::Result<Option<Lab>> {
     let layout = Layout::chosen(connection.lab.as_deref());
     let own = std::env::var_os(SOCKET_VARIABLE).is_some() || Path::new(SOCKET_PATH).exists();
-    if own || !layout.spec().exists() {
+    if own && connection.lab.is_none() || !layout.spec().exists() {
         return Ok(None);
     }
     Ok(Some(Lab::open(&layout)?))

@@ -91,6 +91,8 @@ fn others() -> Vec<(String, String)> {
     nodes.into_iter().filter_map(address).collect()
 }
 
+/// The port of a demo's consoles on a host of a real cluster.
+const DEMO_SPARE_PORT: u16 = 17_630;
 /// The user of a demo's consoles.
 const DEMO_USER: &str = "demo";
 /// A host's console has an address of its own on loopback: browsers keep the cookies of one address together, whatever the port is.
@@ -104,7 +106,9 @@ pub(super) fn of_demo(layout: &Layout) -> anyhow::Result<String> {
     let accounts = layout.root().join("console-accounts");
     hafen_sys::write_private(&accounts, format!("{DEMO_USER} {password}\n").as_bytes())?;
     let hosts = lab.spec().hosts.iter().take(DEMO_HOSTS_MAXIMUM).map(|host| host.name.clone());
-    let address = |at: u8| SocketAddr::from((Ipv4Addr::new(127, 0, 0, at), PORT));
+    // The console of a real cluster on this host must always find its port free.
+    let port = if crate::target::has_own_cluster() { DEMO_SPARE_PORT } else { PORT };
+    let address = |at: u8| SocketAddr::from((Ipv4Addr::new(127, 0, 0, at), port));
     let all: Vec<(String, SocketAddr)> = hosts.zip(1..).map(|(host, at)| (host, address(at))).collect();
     let others: Vec<(String, String)> =
         all.iter().map(|(host, address)| (host.clone(), format!("http://{address}/"))).collect();

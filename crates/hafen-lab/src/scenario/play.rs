@@ -282,6 +282,11 @@ impl Player<'_> {
 
     fn run_hafen(&self, arguments: &[&str]) -> Result<Output, String> {
         let mut command = Command::new(self.lab.layout().executable());
+        // Without the option, a real cluster on this machine would come first. Pacemaker's tools do not have it.
+        if std::path::Path::new(hafen_client::SOCKET_PATH).exists() {
+            command.arg("--lab").arg(self.lab.layout().root());
+        }
+        command.env_remove(hafen_client::SOCKET_VARIABLE);
         command.env(FOLDER_VARIABLE, self.lab.layout().root()).args(self.with_files(arguments)?);
         command.output().map_err(|error| error.to_string())
     }

@@ -245,9 +245,14 @@ impl Instance {
         let mark = command::mark(self);
         let pids =
             hafen_sys::process_ids().map_err(|error| AgentError::generic(format!("/proc: {error}")))?;
+        // The guests of a lab on this host have the same command lines, in PID namespaces of their own.
+        let namespace = |process: &str| fs::read_link(format!("/proc/{process}/ns/pid")).ok();
+        let is_foreign = |pid: &u32| {
+            namespace("self").zip(namespace(&pid.to_string())).is_some_and(|(own, its)| own != its)
+        };
         let is_ours = |pid: &u32| {
             let words = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-            words.split(|byte| *byte == 0).any(|word| word == mark.as_bytes())
+            words.split(|byte| *byte == 0).any(|word| word == mark.as_bytes()) && !is_foreign(pid)
         };
         let ours = pids.into_iter().filter(is_ours).filter_map(|pid| ProcessIdentity::of(pid).ok());
         Ok(ours.into_iter().find(|identity| identity.is_running()))
