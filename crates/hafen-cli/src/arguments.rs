@@ -1,5 +1,6 @@
 //! The command line of `hafen`.
 
+mod alert;
 mod configuration;
 mod console;
 mod net;
@@ -11,6 +12,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand};
 
+pub(crate) use alert::{AlertCommand, AlertMail, AlertTarget};
 pub(crate) use configuration::{Assent, ConfigCommand, NodeCommand};
 pub(crate) use console::ConsoleOptions;
 pub(crate) use net::{NetCommand, NetShape, NetUp};
@@ -147,6 +149,9 @@ pub(crate) enum Command {
         after_help = "Examples:\n  hafen alarm\n  hafen alarm ack vm1\n\nExit status 1: there are alarms."
     )]
     Alarm(AlarmArguments),
+    /// Get notified of failures by mail, webhook or command
+    #[command(subcommand)]
+    Alert(AlertCommand),
     /// Fencing: its record, doing it, vouching for a host, trying the devices out, adding one
     #[command(subcommand)]
     Fence(FenceCommand),
@@ -170,6 +175,10 @@ pub(crate) enum Command {
         Examples:\n  hafen explain vm1\n  hafen explain vm1 --host host3\n  hafen explain vm1 --at 17\n  \
         hafen explain vm1 --file cib.xml --json")]
     Explain(ExplainArguments),
+    /// Run a demo cluster with virtual machines on this machine, until Ctrl-C
+    ///
+    /// Lists what is missing, and installs nothing. Without --guest, builds the guest once in /var/cache/hafen.
+    Demo(LabDemo),
     /// Run a test cluster on this machine
     #[command(subcommand)]
     Lab(LabCommand),

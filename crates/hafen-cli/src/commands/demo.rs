@@ -1,10 +1,14 @@
-//! `hafen lab demo`: a whole lab, shown or put through a scenario.
+//! `hafen demo` and `hafen lab demo`: a whole lab, shown or put through a scenario.
+
+mod requirements;
 
 use std::io::Write as _;
+use std::path::Path;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use hafen_lab::layout::FOLDER_DEFAULT;
 use hafen_lab::scenario::{Scenario, play};
 use hafen_lab::{Lab, Layout};
 use hafen_operations::Cluster;
@@ -12,7 +16,8 @@ use hafen_protocol::client::Event;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::{events, lab, status};
-use crate::arguments::LabDemo;
+use crate::arguments::{Connection, LabDemo};
+use crate::target;
 
 /// How often the status is shown anew.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
@@ -33,6 +38,19 @@ Try, in another terminal (as root):
   hafen events --follow            what happens, and why
 Ctrl-C ends the lab and removes everything of it.
 ";
+
+/// `hafen demo`, which needs no checkout.
+pub(super) fn standalone(mut demo: LabDemo, connection: &Connection) -> anyhow::Result<ExitCode> {
+    let has_guest = demo.options.guest.is_some() || std::env::var_os(lab::GUEST_VARIABLE).is_some();
+    let builds_guest = demo.vms > 0 && !has_guest;
+    requirements::check(demo.vms > 0, builds_guest)?;
+    if builds_guest {
+        // A wrong name is refused before the download.
+        demo.scenario.as_deref().map(Scenario::load).transpose()?;
+        demo.options.guest = Some(requirements::guest()?);
+    }
+    run(&Layout::chosen(connection.lab.as_deref()), &demo)
+}
 
 pub(super) fn run(layout: &Layout, options: &LabDemo) -> anyhow::Result<ExitCode> {
     let scenario = options.scenario.as_deref().map(Scenario::load).transpose()?;
@@ -89,7 +107,7 @@ pub(super) fn play_and_report(lab: &Lab, scenario: &Scenario) -> anyhow::Result<
 
 /// Shows the status and the last events until Ctrl-C.
 fn show(lab: &Lab, console: &str) -> anyhow::Result<ExitCode> {
-    let hints = console.to_owned() + &hints();
+    let hints = console.to_owned() + &hints(lab.layout());
     let mut last = String::new();
     loop {
         let shown = picture(lab) + "\n" + &hints;
@@ -102,12 +120,19 @@ fn show(lab: &Lab, console: &str) -> anyhow::Result<ExitCode> {
     }
 }
 
-/// The hints, with an alias where this executable is not on the path.
-fn hints() -> String {
+/// The hints, with an alias where this executable is not on the path. They name the lab if they could reach another cluster.
+fn hints(layout: &Layout) -> String {
+    let mut hints = HINTS.to_owned();
+    if target::has_own_cluster() || layout.root() != Path::new(FOLDER_DEFAULT) {
+        let folder = layout.root().to_string_lossy();
+        let folder = shlex::try_quote(&folder).unwrap_or_default();
+        hints = hints.replace("hafen ", &format!("hafen --lab {folder} "));
+        hints += "Give --lab with every command, also those in the status above: without it, they do not address the demo.\n";
+    }
     let own = std::env::current_exe().unwrap_or_default();
     let folders = std::env::var_os("PATH").unwrap_or_default();
     let is_known = std::env::split_paths(&folders).any(|folder| folder.join("hafen") == own);
-    if is_known { HINTS.to_owned() } else { format!("alias hafen={}\n{HINTS}", own.display()) }
+    if is_known { hints } else { format!("alias hafen={}\n{hints}", own.display()) }
 }
 
 /// Ctrl-C, `SIGTERM` and a lost terminal end the lab and the process. A scenario that is cut off has not passed.

@@ -13,7 +13,7 @@ use crate::arguments::{Connection, LabCommand, LabMeasure, LabOptions, LabUp};
 use crate::{exit, logging};
 
 /// Names the folder with the guests' kernel.
-const GUEST_VARIABLE: &str = "HAFEN_GUEST";
+pub(super) const GUEST_VARIABLE: &str = "HAFEN_GUEST";
 /// That folder where nothing else is said.
 const GUEST_DEFAULT: &str = "target/guest";
 

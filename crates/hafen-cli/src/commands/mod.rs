@@ -1,6 +1,7 @@
 //! What the subcommands do.
 
 mod alarm;
+mod alert;
 mod budget;
 mod check;
 mod config;
@@ -58,11 +59,13 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Command::Config(command) => config::run(command, connection),
         Command::Lab(command) => lab::run(command, connection),
         Command::Alarm(arguments) => alarm::run(arguments, connection),
+        Command::Alert(command) => alert::run(command, connection),
         Command::Fence(command) => fence::run(command, connection),
         Command::Quorum(arguments) => quorum::run(arguments, connection),
         Command::Check(arguments) => check::run(&arguments),
         Command::Budget(arguments) => budget::run(&arguments, connection),
         Command::Explain(arguments) => explain::run(&arguments, connection),
+        Command::Demo(options) => demo::standalone(options, connection),
         Command::Net(command) => net::run(command, connection),
         Command::Console(options) => console::run(options, connection),
         Command::Daemon { config } => process::daemon(&config),

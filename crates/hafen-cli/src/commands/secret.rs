@@ -77,9 +77,9 @@ fn without_line_end(line: &str) -> &str {
 }
 
 /// A password from the terminal, without showing it, or the next line of the standard input.
-fn asked(name: &str) -> anyhow::Result<String> {
+pub(super) fn entered(name: &str) -> anyhow::Result<String> {
     let input = std::io::stdin();
-    let value = if input.is_terminal() {
+    Ok(if input.is_terminal() {
         let typed = typed(name);
         eprintln!();
         typed?
@@ -87,7 +87,12 @@ fn asked(name: &str) -> anyhow::Result<String> {
         let mut line = String::new();
         input.lock().take(FILE_BYTES_MAXIMUM).read_line(&mut line)?;
         without_line_end(&line).to_owned()
-    };
+    })
+}
+
+/// The same for a parameter, which must not be empty.
+fn asked(name: &str) -> anyhow::Result<String> {
+    let value = entered(name)?;
     if value.is_empty() {
         let text = format!(
             "no {name} was given: type it, or write it as a line to the standard input, or name a file: \

@@ -1,0 +1,188 @@
+//! `hafen alert`: who is notified of failures.
+
+use std::io;
+use std::process::ExitCode;
+
+use hafen_operations::Cluster;
+use hafen_operations::alerts::{
+    Configured, Ledger, Mail, Message, Smtp, Target, Tls, Transport, Webhook, configured,
+};
+use hafen_protocol::client::{Edit, StatusReport};
+use serde_json::json;
+
+use super::alarm::utc;
+use super::{editing, secret};
+use crate::arguments::{AlertCommand, AlertMail, AlertTarget, Connection};
+use crate::exit::WrongInput;
+use crate::target;
+
+const NO_TARGETS: &str = "Add one with `hafen alert add mail ADDRESS`.";
+
+pub(super) fn run(command: AlertCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
+    match command {
+        AlertCommand::Add { target, name, no_test } => {
+            return add(transport(target)?, name, no_test, connection);
+        }
+        AlertCommand::Test { name } => return test(name.as_deref(), connection),
+        AlertCommand::List { json } => list(json, connection)?,
+        AlertCommand::Remove { name } => {
+            named(&configured(&open(connection)?.cib(false)?), &name)?;
+            change(
+                Edit::Delete { id: name.clone(), missing_ok: false },
+                &format!("remove {name}"),
+                connection,
+            )?;
+            outln!("Removed the alert target {name}.");
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn open(connection: &Connection) -> anyhow::Result<Cluster> {
+    Ok(Cluster::of_daemon(target::connect(connection)?))
+}
+
+fn change(edit: Edit, what: &str, connection: &Connection) -> anyhow::Result<()> {
+    let mut cluster = open(connection)?.by(target::origin(&format!("alert {what}")));
+    cluster.edit(vec![edit], false)?;
+    editing::tell(&mut cluster);
+    Ok(())
+}
+
+fn named<'a>(all: &'a [Configured], name: &str) -> Result<&'a Configured, WrongInput> {
+    let missing = || WrongInput(format!("there is no alert target {name:?}: see `hafen alert list`"));
+    all.iter().find(|one| one.name == name).ok_or_else(missing)
+}
+
+fn asked(name: &str) -> anyhow::Result<String> {
+    let value = secret::entered(name)?;
+    if value.is_empty() {
+        return Err(WrongInput(format!("no {name} was given: type it, or write it to standard input")).into());
+    }
+    Ok(value)
+}
+
+fn transport(given: AlertTarget) -> anyhow::Result<Transport> {
+    let transport = match given {
+        AlertTarget::Command { path } => Transport::Command(path),
+        AlertTarget::Webhook { url, mut headers, ca_file } => {
+            let url = if url == "-" { asked("URL")? } else { url };
+            for header in headers.iter_mut().filter(|header| !header.contains(':')) {
+                *header = format!("{header}: {}", asked(header)?);
+            }
+            Transport::Webhook(Webhook { url, headers, ca_file })
+        }
+        AlertTarget::Mail(AlertMail { to, from, sendmail, smtp, tls, user, ca_file }) => {
+            let settings = |server: String| -> anyhow::Result<Smtp> {
+                let tls = Tls::named(tls.as_deref(), &server).map_err(WrongInput)?;
+                let login =
+                    user.map(|user| asked("password").map(|password| (user, password))).transpose()?;
+                Ok(Smtp { server, tls, login, ca_file })
+            };
+            Transport::Mail(Mail { to, from, sendmail, smtp: smtp.map(settings).transpose()? })
+        }
+    };
+    transport.check().map_err(WrongInput)?;
+    Ok(transport)
+}
+
+fn add(
+    transport: Transport,
+    name: Option<String>,
+    no_test: bool,
+    connection: &Connection,
+) -> anyhow::Result<ExitCode> {
+    let mut cluster = open(connection)?;
+    let (cib, kind) = (cluster.cib(false)?, transport.kind());
+    let mut known = configured(&cib).into_iter().filter_map(|one| one.target.ok());
+    if let Some(same) =
+        known.find(|one| one.transport == transport && name.as_ref().is_none_or(|name| *name == one.name))
+    {
+        outln!("The alert target {} already has these settings.", same.name);
+        return Ok(ExitCode::SUCCESS);
+    }
+    let is_free = |name: &String| cib.document().by_id(name).is_none();
+    let mut names =
+        std::iter::once(kind.to_owned()).chain((2..u32::MAX).map(|number| format!("{kind}-{number}")));
+    let name = name.or_else(|| names.find(is_free)).unwrap_or_default();
+    if !is_free(&name) {
+        return Err(WrongInput(format!("the name {name} is in use: choose another one with --name")).into());
+    }
+    let target = Target::new(&name, transport).map_err(WrongInput)?;
+    if !no_test && !send_test(&target, &cluster.running()?.status()?)? {
+        eprintln!("The target was not added. To add it anyway, use --no-test.");
+        return Ok(ExitCode::FAILURE);
+    }
+    let edit = Edit::Create { section: "alerts".to_owned(), xml: target.to_xml() };
+    change(edit, &format!("add {kind}"), connection)?;
+    outln!("Added the alert target {name}. Any host may have to send: run `hafen alert test` on each.");
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Sends a test message and prints the result. Returns whether it was delivered.
+fn send_test(target: &Target, status: &StatusReport) -> anyhow::Result<bool> {
+    if !rustix::process::geteuid().is_root() {
+        let text = "only root can send a test message as the user who sends real ones: use sudo";
+        return Err(io::Error::new(io::ErrorKind::PermissionDenied, text).into());
+    }
+    let (name, destination) = (&target.name, target.transport.destination());
+    let now_ms = u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap_or(0);
+    let result = hafen_daemon::deliver(target, &Message::test(&status.cluster, &status.host, now_ms, name));
+    match &result {
+        Ok(()) => outln!("Sent a test message to {name} ({destination})."),
+        Err(error) => eprintln!("hafen: cannot send a test message to {name} ({destination}): {error}"),
+    }
+    Ok(result.is_ok())
+}
+
+fn test(name: Option<&str>, connection: &Connection) -> anyhow::Result<ExitCode> {
+    let mut cluster = open(connection)?;
+    let (all, status) = (configured(&cluster.cib(false)?), cluster.running()?.status()?);
+    let chosen = match name {
+        Some(name) => vec![named(&all, name)?],
+        None => all.iter().filter(|one| one.enabled).collect(),
+    };
+    if chosen.is_empty() {
+        return Err(WrongInput(format!("there is no enabled alert target. {NO_TARGETS}")).into());
+    }
+    let mut works = true;
+    for one in chosen {
+        works &= match &one.target {
+            Ok(target) => send_test(target, &status)?,
+            Err(error) => {
+                eprintln!("hafen: the alert target {} is invalid: {error}", one.name);
+                false
+            }
+        };
+    }
+    Ok(if works { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+fn list(as_json: bool, connection: &Connection) -> anyhow::Result<()> {
+    let mut cluster = open(connection)?;
+    let (all, ledger) = (configured(&cluster.cib(false)?), Ledger::of_cluster(&cluster.running()?.status()?));
+    let (mut rows, mut text) = (Vec::new(), String::new());
+    for Configured { name, enabled, target } in &all {
+        let transport = target.as_ref().ok().map(|target| &target.transport);
+        let (kind, destination) = (transport.map(Transport::kind), transport.map(Transport::destination));
+        let error = target.as_ref().err().or(ledger.errors.get(name));
+        let (waiting, delivered_ms) = (ledger.waiting(name), ledger.delivered_ms.get(name));
+        rows.push(json!({
+            "name": name, "type": kind, "destination": destination, "enabled": enabled,
+            "waiting": waiting, "delivered_ms": delivered_ms, "error": error,
+        }));
+        text += &format!("{name} ({}) {}\n", kind.unwrap_or("invalid"), destination.unwrap_or_default());
+        text.extend((!enabled).then_some("  Disabled\n"));
+        text.extend(delivered_ms.map(|ms| format!("  Last alert delivered: {}\n", utc(*ms))));
+        text.extend((waiting > 0).then(|| format!("  Messages waiting: {waiting}\n")));
+        text.extend(error.map(|error| format!("  ERROR: {error}\n")));
+    }
+    if as_json {
+        outln!("{}", serde_json::to_string_pretty(&rows)?);
+    } else if all.is_empty() {
+        outln!("There is no alert target. {NO_TARGETS}");
+    } else {
+        out!("{text}");
+    }
+    Ok(())
+}
