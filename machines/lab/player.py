@@ -1,0 +1,149 @@
+"""Running the steps of a scenario."""
+
+import contextlib
+import json
+import os
+import re
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import TextIO
+
+from . import control, images, releases, scenario
+from .client import ask
+from .common import GUESTS, SOURCES, STATE, LabError, digest, say
+from .heartbeats import Heartbeats
+from .scenario import Step
+
+STEP_LIMIT_S = float(os.environ.get("HAFEN_STEP_SECONDS", "300"))
+# How the guide writes a token.
+TOKEN = "hafen1-..."
+DIAGNOSIS = "hafen --timeout 5 status; hafen --timeout 5 events -n 50; journalctl -n 80 -o short-monotonic"
+
+
+def heartbeats(guest: str) -> Heartbeats:
+    return Heartbeats(**json.loads(ask(f"guest {guest}")))
+
+
+class Player:
+    def __init__(self, build: images.Build, log: TextIO, *, stays: bool) -> None:
+        self.build = build
+        self.log = log
+        self.stays = stays
+        self.began = self.mark = time.monotonic()
+        self.measured: list[tuple[str, float]] = []
+        self.tokens: list[str] = []
+        self.expected_fencings: list[str] = []
+
+    def play(self, file: Path) -> None:
+        for step in scenario.read(file):
+            line = f"{time.monotonic() - self.began:6.1f} s  {step.text}"
+            say(line)
+            print(line, file=self.log, flush=True)
+            try:
+                self.carry_out(step)
+            except LabError as error:
+                raise LabError(f"{file}:{step.line}: {step.text}\n{error}") from error
+        if twice := [guest for guest in GUESTS if heartbeats(guest).ran_twice]:
+            raise LabError(f"{twice[0]} RAN TWICE: two of its boots wrote to its disk in turn")
+        if unexpected := self.new_fencings():
+            raise LabError(f"unexpected fencing: {', '.join(unexpected)}")
+
+    def carry_out(self, step: Step) -> None:
+        if found := scenario.COMMAND.fullmatch(step.text):
+            hosts = ask("hosts").split() if found["host"] == "all" else [found["host"]]
+            self.command(hosts, found["command"], step, repeats=bool(found["until"]))
+            return
+        match step.text.split():
+            case ["machines", "1" | "2" | "3" as count, kind, *rest] if kind in images.KINDS and rest in ([], ["xen"]):
+                images.image(self.build, kind)
+                self.began = self.mark = time.monotonic()
+                control.up(self.build, kind, int(count), xen=bool(rest), stays=self.stays)
+            case ["resume", name]:
+                self.resume(SOURCES / "stands" / name)
+            case ["kill" | "boot" as verb, *hosts] if hosts:
+                for host in hosts:
+                    ask(f"power {host} {'off' if verb == 'kill' else 'on'} lab")
+            case ["link", _, _, _]:
+                ask(step.text)
+            case ["release", commit, path]:
+                for host in ask("hosts").split():
+                    program = releases.program(commit).read_bytes()
+                    step.check(*control.execute(host, f"cat >{path} && chmod +x {path}", STEP_LIMIT_S, program))
+            case ["fenced", host, "by", device]:
+                control.retry(lambda: self.expect_fencing(f"{host} off {device}"), STEP_LIMIT_S, 0.2)
+            case ["guest", guest, "runs", "boot", count] if count.isdigit():
+                self.await_guest(guest, int(count))
+            case ["guest", guest, "is", "silent", "for", seconds, "s"] if seconds.isdigit():
+                before = heartbeats(guest).beats
+                time.sleep(int(seconds))
+                if heartbeats(guest).beats != before:
+                    raise LabError(f"{guest} runs")
+            case ["mark"]:
+                self.mark = time.monotonic()
+            case ["measure", *what]:
+                self.measured.append((" ".join(what), time.monotonic() - self.mark))
+            case _:
+                raise LabError("unknown step: see docs/machines.md")
+
+    def command(self, hosts: list[str], command: str, step: Step, *, repeats: bool) -> None:
+        if TOKEN in command:
+            if not self.tokens:
+                raise LabError("no command has printed a token")
+            command = command.replace(TOKEN, self.tokens.pop(0) if step.status == 0 else self.tokens[0])
+
+        def once(host: str) -> None:
+            status, output = control.execute(host, command, STEP_LIMIT_S, step.stdin.encode())
+            step.check(status, output)
+            print(output, end="", file=self.log, flush=True)
+            self.tokens = re.findall(r"hafen1-\S{20,}", output) or self.tokens
+
+        def repeated(host: str) -> None:
+            control.retry(lambda: once(host), STEP_LIMIT_S)
+
+        threads = ThreadPoolExecutor()
+        list(threads.map(repeated if repeats else once, hosts))
+
+    def resume(self, stand: Path) -> None:
+        """A stand is played once, and then loaded from its snapshot."""
+
+        def make(folder: Path) -> None:
+            self.play(stand)
+            ask(f"save {folder}")
+            control.down()
+
+        kind = scenario.read(stand)[0].text.split()[2]
+        key = digest(str(images.image(self.build, kind)), stand, SOURCES / "lab/machine.py")
+        snapshot = images.cached(f"debian{self.build.debian}/stand-{stand.name}", key, make)
+        self.began = self.mark = time.monotonic()
+        control.load(snapshot, stays=self.stays)
+
+    def new_fencings(self) -> list[str]:
+        fencings = [line for line in ask("journal").splitlines() if " off " in line and not line.endswith(" lab")]
+        for expected in self.expected_fencings:
+            fencings.remove(expected)
+        return fencings
+
+    def expect_fencing(self, entry: str) -> None:
+        if entry not in self.new_fencings():
+            raise LabError(f"it did not happen. Power was switched like this:\n{ask('journal')}")
+        self.expected_fencings.append(entry)
+
+    def await_guest(self, guest: str, boots: int) -> None:
+        before = heartbeats(guest).beats
+
+        def check() -> None:
+            now = heartbeats(guest)
+            if now.beats == before or len(now.boots) < boots:
+                raise LabError(f"{len(now.boots)} boots, {now.beats - before} new heartbeats")
+
+        control.retry(check, STEP_LIMIT_S, 0.2)
+        if (count := len(heartbeats(guest).boots)) > boots:
+            raise LabError(f"{guest} has booted {count} times")
+
+    def diagnose(self) -> None:
+        """Writes to the log what helps to understand a failure."""
+        for file in sorted(STATE.glob("*.log")):
+            print(f"--- {file.name}\n{file.read_text(errors='replace')[-1500:]}", file=self.log)
+            with contextlib.suppress(LabError, OSError):
+                print(control.execute(file.stem, DIAGNOSIS, 40)[1], file=self.log)

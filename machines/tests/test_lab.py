@@ -1,0 +1,59 @@
+"""The parts of the lab that judge, and that the guide says what the scenarios do."""
+
+import re
+import unittest
+
+from lab import scenario
+from lab.common import PROJECT, SOURCES, LabError
+from lab.heartbeats import Heartbeats
+
+GUIDE = ["install", "fencing", "pacemaker", "upgrade", "failures"]
+
+
+def seen(*beats):
+    heartbeats = Heartbeats()
+    for boot, count in beats:
+        heartbeats.see(boot * 8 + count.to_bytes(8))
+    return heartbeats
+
+
+class Guests(unittest.TestCase):
+    def test_an_empty_disk_is_no_boot(self):
+        self.assertEqual(seen((b"\0", 0)).boots, [])
+
+    def test_one_boot_after_another_is_fine(self):
+        heartbeats = seen((b"a", 1), (b"a", 1), (b"a", 2), (b"b", 1))
+        self.assertEqual((len(heartbeats.boots), heartbeats.beats, heartbeats.ran_twice), (2, 3, False))
+
+    def test_an_earlier_boot_that_writes_again_ran_twice(self):
+        self.assertTrue(seen((b"a", 1), (b"b", 1), (b"a", 2), (b"b", 2)).ran_twice)
+
+
+class Steps(unittest.TestCase):
+    def test_each_expectation_can_fail(self):
+        (step,) = scenario.parse("# comment\r\nhost1# true\r\n= one two\r\n! three\r\n? 2\r\n")
+        step.check(2, "one\n   two")
+        for status, output, fault in [
+            (0, "one two", "status 0"),
+            (2, "one", "missing"),
+            (2, "one two three", "unwanted"),
+        ]:
+            with self.assertRaisesRegex(LabError, fault):
+                step.check(status, output)
+
+    def test_a_mistake_is_told_with_its_line(self):
+        for text in ["mark\n= x", "host1# true\n= (", "host1# true\n? x"]:
+            with self.assertRaisesRegex(LabError, "line 2"):
+                scenario.parse(text)
+
+
+class Guide(unittest.TestCase):
+    def test_every_command_is_a_step_of_a_scenario(self):
+        files = [*SOURCES.glob("scenarios/*/steps"), *SOURCES.glob("stands/*")]
+        # A reader is asked for the host's name instead.
+        steps = {re.sub(r"^until | --yes-host \w+", "", step.text) for file in files for step in scenario.read(file)}
+        for page in GUIDE:
+            lines = (PROJECT / f"docs/{page}.md").read_text().splitlines()
+            commands = [line.strip() for line in lines if scenario.COMMAND.fullmatch(line.strip())]
+            self.assertGreater(len(commands), 5, page)
+            self.assertEqual([command for command in commands if command not in steps], [], page)
