@@ -4,7 +4,7 @@ use std::io::BufRead;
 use std::path::Path;
 use std::process::ExitCode;
 
-use hafen_agents::{MEATWARE_DIR, meatclient_confirm};
+use hafen_agents::{ConfirmError, MEATWARE_DIR, meatclient_confirm};
 
 /// Names another folder than [`MEATWARE_DIR`].
 const FOLDER_VARIABLE: &str = "HAFEN_MEATWARE_DIR";
@@ -54,6 +54,9 @@ pub(super) fn run(words: &[String]) -> ExitCode {
         }
         Err(error) => {
             eprintln!("meatclient: {error}");
+            if matches!(error, ConfirmError::NotWaiting { .. }) {
+                eprintln!("Another host may be waiting. `hafen fence confirm {host}` works on any host.");
+            }
             ExitCode::from(REFUSED)
         }
     }

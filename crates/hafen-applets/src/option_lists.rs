@@ -187,7 +187,8 @@ fn daemon(daemon: &Told, words: &[String]) -> ExitCode {
             out!("{}", metadata(daemon));
             ExitCode::SUCCESS
         }
-        Some("--version" | "-$") => {
+        // Without dashes it is what crmsh 4.4 asks.
+        Some("--version" | "-$" | "version") => {
             outln!("Pacemaker {VERSION}\nHafen {} stands in for it", env!("CARGO_PKG_VERSION"));
             ExitCode::SUCCESS
         }

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use hafen_protocol::client::{LinkReport, Reply, StatusReport};
 use hafen_setup::check::{self, LinkState};
 use hafen_setup::comeback::{self, Place};
-use hafen_setup::{Host, Paths, SetupError, ring_check, surroundings};
+use hafen_setup::{Host, Paths, SetupError, ring_check, surroundings, switch_over};
 
 use crate::clock;
 use crate::config::{BusConfig, DaemonConfig};
@@ -40,6 +40,8 @@ struct Links {
     lost: Vec<String>,
     /// What else on this host is in the way.
     surroundings: Vec<String>,
+    /// Whether other hosts may still run Pacemaker.
+    switching_over: bool,
     /// The links to each host, by its number.
     to: BTreeMap<u32, BTreeMap<u8, LinkReport>>,
 }
@@ -122,6 +124,9 @@ impl Watch {
         match reply {
             Reply::Status(mut report) => {
                 let links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
+                if links.switching_over {
+                    advise_to_finish(&mut report);
+                }
                 report.warnings.extend(links.surroundings.iter().chain(&links.lost).cloned());
                 for host in &mut report.hosts {
                     host.links = links
@@ -148,13 +153,14 @@ fn look_at_links(links: &Mutex<Links>) {
         let host = Host::this(Paths::default());
         let states = host.as_ref().map(check::links).unwrap_or_default();
         let surroundings = host.as_ref().map(surroundings::warnings).unwrap_or_default();
+        let switching_over = host.as_ref().is_ok_and(switch_over::is_unfinished);
         let lost = host
             .map(|host| [check::lost_links(&host, &states), ring_check::outsiders(&host)].concat())
             .unwrap_or_default();
         let pause = if lost.is_empty() { LINKS_INTERVAL } else { ALONE_INTERVAL };
         let mut known = links.lock().unwrap_or_else(PoisonError::into_inner);
         known.see(&states, clock::now().wall_ms);
-        (known.lost, known.surroundings) = (lost, surroundings);
+        (known.lost, known.surroundings, known.switching_over) = (lost, surroundings, switching_over);
         drop(known);
         thread::sleep(pause);
     }
@@ -202,6 +208,17 @@ fn with_place(mut report: StatusReport, place: Place) -> StatusReport {
         report.warnings = vec![comeback::REMOVED.to_owned()];
     }
     report
+}
+
+/// To end maintenance mode by hand would have the hosts fenced that still run Pacemaker.
+fn advise_to_finish(report: &mut StatusReport) {
+    for gap in report.protection.iter_mut().filter(|gap| gap.fix.contains(switch_over::MAINTENANCE)) {
+        let warning = report.warnings.iter_mut().find(|warning| **warning == gap.to_string());
+        gap.fix = "Switch all hosts over from Pacemaker, then run `hafen switch-over finish`".to_owned();
+        if let Some(warning) = warning {
+            *warning = gap.to_string();
+        }
+    }
 }
 
 /// What a host is told that waits for the network: advice on quorum would lead astray.

@@ -19,7 +19,7 @@ use crate::pending::{Pending, put_store_aside, replaced};
 use crate::request::PeerRequest;
 use crate::running::{self, Depth};
 use crate::services::Service;
-use crate::{Kind, SetupError, change, clock, comeback, disk, interrupted, roster};
+use crate::{Kind, SetupError, change, clock, comeback, disk, interrupted, roster, switch_over};
 
 /// How long the host that is asked may take: it asks all others.
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -459,7 +459,8 @@ pub(crate) fn put_own_files_aside(host: &Host, more: &[PathBuf]) -> Result<Optio
         paths.daemon_json(),
         paths.initial_cib(),
         paths.agreed_patterns(),
-        paths.at(crate::switch_over::SAVED_CIB),
+        paths.at(switch_over::UNFINISHED),
+        paths.at(switch_over::SAVED_CIB),
     ];
     for file in keys.iter().chain(more).chain(&settings) {
         let Some(bytes) = disk::read_optional(file)? else { continue };

@@ -101,7 +101,8 @@ fn lost(picture: &Picture, host: &HostReport, moment: &dyn Fn(u64) -> String) ->
     }
     // A daemon that was stopped does not come back by itself.
     let waits = host.state == "daemon lost" && host.attributes.contains_key(LEFT_RUNNING);
-    let urgency = if gap.is_some() || waits { Urgency::Human } else { Urgency::Mending };
+    let special = record.and_then(|record| special_fix(picture, record));
+    let urgency = if gap.is_some() || waits || special.is_some() { Urgency::Human } else { Urgency::Mending };
     let cause = match host.state.as_str() {
         "daemon lost" => format!("the daemon of {name} is lost"),
         _ => format!("{name} is lost"),
@@ -109,11 +110,29 @@ fn lost(picture: &Picture, host: &HostReport, moment: &dyn Fn(u64) -> String) ->
     Problem {
         holds_up,
         since_ms: first_try.map(|record| record.began_ms),
-        fix: gap.map(|gap| gap.fix.clone()).unwrap_or_default(),
+        fix: special.or_else(|| gap.map(|gap| gap.fix.clone())).unwrap_or_default(),
         details: record.map(|record| fencing_details(record, moment)).unwrap_or_default(),
         host: Some(name.clone()),
         ..Problem::new(urgency, Condition::Wrong, "host-lost", cause, why)
     }
+}
+
+/// The next step where no device is broken: a person has to fence, or the device's success does not count.
+fn special_fix(picture: &Picture, record: &FenceRecord) -> Option<String> {
+    let target = &record.target;
+    if record.outcome == FenceOutcome::TooWeak {
+        return Some(format!(
+            "Its fence device proves less than the property fencing-proof-minimum requires: add one that cuts the power. \
+             Only if you have seen that {target} has no power: `hafen fence confirm {target}`"
+        ));
+    }
+    let agents =
+        picture.status.resources.iter().filter_map(|resource| resource.agent.strip_prefix("stonith:"));
+    let by =
+        record.by.as_ref().filter(|_| agents.collect::<BTreeSet<_>>() == BTreeSet::from(["meatware"]))?;
+    Some(format!(
+        "Cut the power of {target}. Only then run `hafen fence confirm {target}`, or on {by} `meatclient -c {target}`"
+    ))
 }
 
 /// A fencing in a line.

@@ -3,6 +3,7 @@
 //! Both are in maintenance mode from the first host to the last, so neither starts, stops or fences anything. Corosync is not
 //! touched. Every host begins with the same configuration, and finds by probes what runs.
 
+mod attributes;
 mod obstacles;
 mod pacemaker;
 
@@ -31,6 +32,8 @@ use crate::{SetupError, disk, init, join, leave, resolve, start};
 pub const MAINTENANCE: &str = "maintenance-mode";
 /// Pacemaker's configuration as it was when the switch-over began. Only hosts that were switched over have it.
 pub(crate) const SAVED_CIB: &str = "/etc/hafen/pacemaker-cib.xml";
+/// There until maintenance mode has ended for the first time.
+pub(crate) const UNFINISHED: &str = "/etc/hafen/switch-over-unfinished";
 /// How long a daemon may take to answer.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -123,21 +126,33 @@ pub fn cancel(host: &Host) -> Result<Option<PathBuf>, SetupError> {
         must_have_begun(host)?;
     }
     pacemaker::must_be_installed(host)?;
-    if host.services.runs(Service::Hafen)? {
-        let asked =
-            Client::connect(&host.paths.daemon_socket(), TIMEOUT).and_then(|mut client| client.cib(false));
-        let xml = asked.map_err(|error| SetupError::unreachable(error.to_string(), ""))?;
-        if !parse(&xml)?.property_boolean(MAINTENANCE) {
-            return Err(SetupError::state(
-                "Hafen manages the resources, and would stop them",
-                "First run 'hafen crm configure property maintenance-mode=true'",
-            ));
-        }
+    if host.services.runs(Service::Hafen)? && !in_maintenance(host)? {
+        return Err(SetupError::state(
+            "Hafen manages the resources, and would stop them",
+            "First run 'hafen crm configure property maintenance-mode=true'",
+        ));
     }
     host.services.stop(Service::Hafen)?;
     let kept = leave::put_own_files_aside(host, &[])?;
     host.services.start(Service::Pacemaker)?;
     Ok(kept)
+}
+
+/// Whether this host was switched over, and the cluster has been in maintenance mode ever since. The daemon asks regularly.
+pub fn is_unfinished(host: &Host) -> bool {
+    let marker = host.paths.at(UNFINISHED);
+    if marker.exists() && in_maintenance(host).is_ok_and(|is_on| !is_on) {
+        // If that fails, it is tried at the next call.
+        let _ = disk::remove(&marker);
+    }
+    marker.exists()
+}
+
+fn in_maintenance(host: &Host) -> Result<bool, SetupError> {
+    let asked =
+        Client::connect(&host.paths.daemon_socket(), TIMEOUT).and_then(|mut client| client.cib(false));
+    let xml = asked.map_err(|error| SetupError::unreachable(error.to_string(), ""))?;
+    Ok(parse(&xml)?.property_boolean(MAINTENANCE))
 }
 
 /// Refuses on a host that was not switched over.
@@ -199,6 +214,7 @@ fn collect(host: &Host, conf: &CorosyncConf, authority: &Authority) -> Result<Pe
 
 fn add_configuration(pending: &mut Pending, cib: &Cib) -> Result<(), SetupError> {
     pending.add("/etc/hafen/initial-cib.xml", taken_over(cib).to_xml().as_bytes(), 0o600)?;
+    pending.add(UNFINISHED, b"", 0o644)?;
     // Last: it tells the next run that everything is collected.
     pending.add(SAVED_CIB, cib.to_xml().as_bytes(), 0o600)
 }
@@ -255,6 +271,7 @@ fn complete(host: &Host, pending: Pending) -> Result<(), SetupError> {
     pending.install()?;
     host.services.start(Service::Corosync)?;
     start::daemon(host)?;
+    attributes::carry_over(host, &parse(&saved_cib(host)?)?)?;
     pending.finish()
 }
 

@@ -42,7 +42,7 @@ pub(super) fn enter_maintenance(host: &Host) -> Result<Cib, SetupError> {
     cib_in_maintenance(host)
 }
 
-/// The configuration, if Pacemaker itself says that it manages nothing: it stops what it manages when it is stopped.
+/// The CIB without operation histories, if Pacemaker itself says that it manages nothing: it stops what it manages when it is stopped.
 pub(super) fn cib_in_maintenance(host: &Host) -> Result<Cib, SetupError> {
     let mut cib = cib(host)?;
     if !cib.property_boolean(MAINTENANCE) {
@@ -60,10 +60,10 @@ pub(super) fn cib_in_maintenance(host: &Host) -> Result<Cib, SetupError> {
             "Remove its meta attributes is-managed and maintenance, then run this command again",
         ));
     }
-    if let Some(status) = cib.status().map(Element::node) {
-        cib.document_mut().remove(status);
+    let histories: Vec<_> = cib.node_states().filter_map(|state| Some(state.child("lrm")?.node())).collect();
+    for history in histories {
+        cib.document_mut().remove(history);
     }
-    cib.status_or_new();
     Ok(cib)
 }
 
