@@ -25,6 +25,10 @@ rm usr/sbin/policy-rc.d
 mkdir -p root/.ssh
 cp "$base/../key" root/.ssh/id_ed25519
 cp "$base/../key.pub" root/.ssh/authorized_keys
+# ipmi_sim does not answer the question for its cipher suites, and ipmitool would wait 10 s for that in each call.
+mv usr/bin/ipmitool usr/bin/ipmitool.real
+printf '#!/bin/sh\nexec /usr/bin/ipmitool.real -C 3 "$@"\n' >usr/bin/ipmitool
+chmod +x usr/bin/ipmitool
 chroot . systemctl enable lab-network.service
 # What costs time under emulation and is of no use here.
 for unit in getty.target serial-getty@.service apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer fstrim.timer \
