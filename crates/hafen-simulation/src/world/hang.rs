@@ -1,7 +1,8 @@
 //! Daemons that hang, as stopped processes do: nothing that comes in is taken, time passes, and then all of it at once.
 
+use hafen_node::api::Input;
 use hafen_node::testing::Mistake;
-use hafen_protocol::{HostId, Incarnation, MemberId};
+use hafen_protocol::{Delivery, HostId, Incarnation, MemberId};
 
 use super::{Happening, World};
 use crate::mutant::Mutant;
@@ -56,6 +57,8 @@ impl World {
             return;
         }
         let waiting = std::mem::take(&mut daemon.waiting);
+        let known: Vec<MemberId> =
+            daemon.node.membership().view.iter().flat_map(|view| view.member_ids()).collect();
         daemon.wake_us = None;
         let text = format!("daemon goes on, {} inputs have waited", waiting.len());
         self.note(Some(id), text);
@@ -63,7 +66,15 @@ impl World {
         self.watchdog_looked_at(id);
         self.reach(Situation::DaemonHung);
         let member = MemberId { host: id, incarnation };
+        // What came and went meanwhile, it learns only after the fencings that it had decided before and asks for now.
+        let mut earlier: Vec<MemberId> = Vec::new();
         for input in waiting {
+            if let Input::Bus(Delivery::View(view)) = &input {
+                for lost in earlier.iter().filter(|one| !view.contains(**one)) {
+                    self.causes.record(lost.host, self.now_us + 1, format!("lost while host{id} hung"));
+                }
+                earlier = view.member_ids().filter(|one| !known.contains(one)).collect();
+            }
             self.feed(member, input);
         }
         self.drain(member);
