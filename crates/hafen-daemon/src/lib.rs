@@ -22,6 +22,8 @@ mod notify;
 mod peer;
 mod place;
 mod private;
+#[cfg(test)]
+mod released;
 mod shell;
 mod storage;
 mod times;
