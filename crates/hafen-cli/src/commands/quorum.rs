@@ -208,8 +208,12 @@ fn still_none(client: &mut Client, status: &StatusReport, host: &str) -> SetupEr
         let records = client.fence_history(Some(name)).unwrap_or_default();
         records.last().is_some_and(|record| record.proof == Some(ProofLevel::Human))
     };
+    // After `fence confirm` a host is vouched for, and its vote is still expected.
+    let is_advised = |name: &str| {
+        name != host && status.advice.contains(&Advice::ProceedWithout { host: name.to_owned() })
+    };
     let missing = status.hosts.iter().filter(|one| !is_here(one)).map(|one| one.name.as_str());
-    let missing: Vec<&str> = missing.filter(|name| !is_vouched_for(name)).collect();
+    let missing: Vec<&str> = missing.filter(|name| is_advised(name) || !is_vouched_for(name)).collect();
     let what = format!("the cluster does not wait for {host} any more, but it still has no quorum");
     match missing.first() {
         Some(next) => SetupError::state(

@@ -153,6 +153,11 @@ impl Look {
                 self.note("list", Some(&uname), is_listed, answer, end.exec_time_ms);
             }
         }
+        if is_drill && finds_out && !self.able.values().any(|is_able| *is_able) {
+            let answer =
+                "it lists no host of the cluster: name its outlets like the hosts, or set pcmk_host_map";
+            self.note("list", None, false, answer, end.exec_time_ms);
+        }
         self.listed = Some(listed);
     }
 

@@ -441,6 +441,13 @@ fn a_drill_asks_a_device_for_itself_and_for_each_target() {
 }
 
 #[test]
+fn a_device_that_lists_no_host_fails_its_drill() {
+    let pdu = check(CheckKind::Default, &[("host1", "host1")]);
+    let checks = drilled(vec![pdu], None, &[("monitor", 0, ""), ("list", 0, "1,printer\n")]);
+    assert!(checks.iter().any(|one| !one.succeeded && one.answer.contains("pcmk_host_map")), "{checks:?}");
+}
+
+#[test]
 fn a_plugin_of_cluster_glue_must_list_its_targets() {
     let mut plugin = check(CheckKind::Static, &[("host1", "host1"), ("host2", "outlet 2")]);
     plugin.device = device_of("external/rackpdu", "d");
