@@ -187,8 +187,12 @@ fn daemon(daemon: &Told, words: &[String]) -> ExitCode {
             out!("{}", metadata(daemon));
             ExitCode::SUCCESS
         }
-        // Without dashes it is what crmsh 4.4 asks.
-        Some("--version" | "-$" | "version") => {
+        // crmsh 4.4 asks this, and fails unless the version is the third word.
+        Some("version") => {
+            outln!("CRM Version: {VERSION} (hafen)");
+            ExitCode::SUCCESS
+        }
+        Some("--version" | "-$") => {
             outln!("Pacemaker {VERSION}\nHafen {} stands in for it", env!("CARGO_PKG_VERSION"));
             ExitCode::SUCCESS
         }

@@ -46,6 +46,10 @@ pub(crate) struct NoCluster;
 
 impl std::fmt::Display for NoCluster {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        if hafen_setup::surroundings::pacemaker_runs(&hafen_setup::Paths::default()) {
+            return formatter
+                .write_str("This host runs Pacemaker, not Hafen. See `hafen switch-over --help`.");
+        }
         formatter.write_str(
             "This host is in no cluster. Begin one with `hafen init`, or join one with `hafen join HOST --token TOKEN`.",
         )

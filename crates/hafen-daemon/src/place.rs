@@ -125,7 +125,7 @@ impl Watch {
             Reply::Status(mut report) => {
                 let links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
                 if links.switching_over {
-                    advise_to_finish(&mut report);
+                    in_switch_over(&mut report);
                 }
                 report.warnings.extend(links.surroundings.iter().chain(&links.lost).cloned());
                 for host in &mut report.hosts {
@@ -210,8 +210,18 @@ fn with_place(mut report: StatusReport, place: Place) -> StatusReport {
     report
 }
 
-/// To end maintenance mode by hand would have the hosts fenced that still run Pacemaker.
-fn advise_to_finish(report: &mut StatusReport) {
+/// The node does not know that hosts without a daemon still run Pacemaker.
+fn in_switch_over(report: &mut StatusReport) {
+    for host in report.hosts.iter_mut().filter(|host| host.state == "daemon lost") {
+        host.reason = "it is not switched over from Pacemaker yet".to_owned();
+    }
+    if report.hosts.iter().any(|host| !["online", "standby", "maintenance"].contains(&host.state.as_str())) {
+        for resource in report.resources.iter_mut().filter(|resource| resource.state == "stopped") {
+            (resource.state, resource.reason) =
+                ("unknown".to_owned(), "not all hosts have reported".to_owned());
+        }
+    }
+    // To end maintenance mode by hand would have those hosts fenced.
     for gap in report.protection.iter_mut().filter(|gap| gap.fix.contains(switch_over::MAINTENANCE)) {
         let warning = report.warnings.iter_mut().find(|warning| **warning == gap.to_string());
         gap.fix = "Switch all hosts over from Pacemaker, then run `hafen switch-over finish`".to_owned();

@@ -26,7 +26,7 @@ const LOCK_PAUSE: Duration = Duration::from_millis(20);
 pub struct Host {
     /// Its files.
     pub paths: Paths,
-    /// Its name (`uname -n`).
+    /// Its name in the cluster: `uname -n`, unless the daemon's configuration has another.
     pub name: String,
     /// Its addresses.
     pub addresses: Vec<InterfaceAddress>,
@@ -39,6 +39,7 @@ pub struct Host {
 /// What is read of the daemon's configuration.
 #[derive(Deserialize)]
 struct DaemonPart {
+    host: Option<String>,
     peer_port: Option<u16>,
     pki_dir: Option<PathBuf>,
 }
@@ -60,6 +61,7 @@ impl Host {
         let mut host =
             Self { name, addresses: network::addresses()?, services, peer_port: PORT_DEFAULT, paths };
         if let Some(part) = host.daemon_part()? {
+            host.name = part.host.unwrap_or(host.name);
             host.peer_port = part.peer_port.unwrap_or(PORT_DEFAULT);
         }
         Ok(host)

@@ -160,7 +160,7 @@ fn begin(host: &Host, options: &Options, notes: &mut Vec<String>) -> Result<Pend
     let certificate = authority.sign(&key.request(&host.name)?, &host.name, FIRST_ID)?;
     let authkey = disk::random::<AUTHKEY_BYTES>()?;
     let conf = conf.to_string();
-    let daemon = daemon_json(&cluster, host.peer_port, true);
+    let daemon = daemon_json(&cluster, host.peer_port, true, None);
     let mut files = pki_files(&authority, &key, &certificate);
     files.extend([
         ("/etc/hafen/initial-cib.xml", cib.as_bytes(), 0o600),
@@ -400,7 +400,7 @@ fn initial_cib(
         ("cluster-name", cluster),
         ("dc-version", hafen_cib::DC_VERSION),
         ("stonith-enabled", "true"),
-        ("fencing-proof-minimum", "agent-reported"),
+        ("fencing-proof-minimum", "human"),
     ];
     notes.push(defaults::NOTE.to_owned());
     let defaults = defaults::SECTIONS;
@@ -423,7 +423,7 @@ fn initial_cib(
 }
 
 /// The daemon's configuration; the first host names what the cluster's configuration begins with.
-pub(crate) fn daemon_json(cluster: &str, peer_port: u16, first: bool) -> String {
+pub(crate) fn daemon_json(cluster: &str, peer_port: u16, first: bool, node: Option<&str>) -> String {
     let mut json = serde_json::json!({
         "cluster": cluster,
         "bus": { "engine": "corosync" },
@@ -431,6 +431,9 @@ pub(crate) fn daemon_json(cluster: &str, peer_port: u16, first: bool) -> String 
     });
     if first {
         json["initial_cib_file"] = "/etc/hafen/initial-cib.xml".into();
+    }
+    if let Some(node) = node {
+        json["host"] = node.into();
     }
     format!("{json:#}\n")
 }

@@ -351,7 +351,7 @@ fn collect(
     }
     let known = Roster { highest_id: welcome.highest_id, ..Roster::default() };
     pending.add(roster::PATH, &known.to_bytes(), 0o600)?;
-    let daemon = daemon_json(&welcome.cluster, welcome.peer_port, false);
+    let daemon = daemon_json(&welcome.cluster, welcome.peer_port, false, None);
     pending.add("/etc/hafen/daemon.json", daemon.as_bytes(), 0o644)?;
     let mut patterns = String::new();
     for pattern in &welcome.patterns {

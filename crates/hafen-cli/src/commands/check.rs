@@ -34,7 +34,7 @@ pub(super) fn run(arguments: &CheckArguments) -> anyhow::Result<ExitCode> {
 fn summary(worst: Level) -> &'static str {
     match worst {
         Level::Ok | Level::Advice => "Everything that must work does.",
-        Level::Warning => "It works now; the warnings tell what it does not bear.",
+        Level::Warning => "The cluster works. The warnings name failures that it may not survive.",
         Level::Error => "There are errors: mend them from the top, then check again.",
     }
 }

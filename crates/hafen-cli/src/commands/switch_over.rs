@@ -21,13 +21,13 @@ use crate::target;
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
 pub(super) fn run(command: SwitchOverCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
-    let host = this_host()?;
+    let host = switch_over::as_node(this_host()?);
     match command {
         SwitchOverCommand::Check => {
             let cib = switch_over::check(&host, unusable_agents)?;
             let (hosts, resources) = (cib.configured_nodes().count(), cib.primitives().count());
             outln!("The cluster can be switched over (hosts: {hosts}, resources: {resources}).");
-            outln!("Install the package hafen on all hosts, then run on one: hafen switch-over begin");
+            outln!("Run this check on all hosts, then on one: hafen switch-over begin");
         }
         SwitchOverCommand::Begin => {
             let lines = switch_over::begin(&host, unusable_agents)?;
@@ -102,7 +102,7 @@ fn finish(host: &Host, force: bool, connection: &Connection) -> anyhow::Result<(
     }
     manage(&mut cluster)?;
     outln!("Hafen manages the cluster now.{changes}");
-    outln!("To replace Pacemaker's tools, run on each host: apt install hafen-pacemaker");
+    outln!("To replace Pacemaker's tools, install the package hafen-pacemaker on each host.");
     Ok(())
 }
 

@@ -40,6 +40,22 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// Says which agents of a configuration cannot be run, a sentence for each.
 pub type AgentCheck = fn(&Cib) -> Vec<String>;
 
+/// This host under its node name, which Pacemaker allows to differ from the host name.
+#[must_use]
+pub fn as_node(mut host: Host) -> Host {
+    let is_own = |address: &String| {
+        let found = resolve(address, 0).unwrap_or_default();
+        found.iter().any(|one| host.addresses.iter().any(|own| own.address == one.ip()))
+    };
+    let nodes = host.corosync_conf().map(|conf| conf.nodes()).unwrap_or_default();
+    if nodes.iter().all(|node| node.name != host.name)
+        && let Some(node) = nodes.into_iter().find(|node| node.addresses.values().any(is_own))
+    {
+        host.name = node.name;
+    }
+    host
+}
+
 /// Checks that the cluster can be switched over, and returns Pacemaker's configuration. Changes nothing.
 ///
 /// # Errors
@@ -89,12 +105,14 @@ pub fn begin(host: &Host, agents: AgentCheck) -> Result<BTreeMap<String, String>
 /// When the token is wrong, Pacemaker has been changed meanwhile, or a service does not stop or start.
 pub fn join(host: &Host, options: &join::Options) -> Result<(), SetupError> {
     let _lock = host.lock()?;
+    let token: Token = options.token.parse()?;
+    let conf = host.corosync_conf()?;
+    if own_id(host, &conf)? == token.issuer {
+        return Err(SetupError::input("this host made that token", "Run the line on one of the other hosts"));
+    }
     if resume(host)? {
         return Ok(());
     }
-    let token: Token = options.token.parse()?;
-    let conf = host.corosync_conf()?;
-    own_id(host, &conf)?;
     surroundings::can_be_member(host)?;
     let own = pacemaker_runs(&host.paths).then(|| pacemaker::cib_in_maintenance(host)).transpose()?;
     let (name, port) = join::split_port(&options.host)?;
@@ -126,13 +144,20 @@ pub fn cancel(host: &Host) -> Result<Option<PathBuf>, SetupError> {
         must_have_begun(host)?;
     }
     pacemaker::must_be_installed(host)?;
-    if host.services.runs(Service::Hafen)? && !in_maintenance(host)? {
+    let runs = || Client::connect(&host.paths.daemon_socket(), TIMEOUT).is_ok();
+    if (runs() || host.services.runs(Service::Hafen)?) && !in_maintenance(host)? {
         return Err(SetupError::state(
             "Hafen manages the resources, and would stop them",
             "First run 'hafen crm configure property maintenance-mode=true'",
         ));
     }
     host.services.stop(Service::Hafen)?;
+    if runs() {
+        return Err(SetupError::state(
+            "Hafen's daemon still runs: its service did not start it",
+            "Stop it with 'hafen pacemakerd -S', then run this command again",
+        ));
+    }
     let kept = leave::put_own_files_aside(host, &[])?;
     host.services.start(Service::Pacemaker)?;
     Ok(kept)
@@ -197,8 +222,8 @@ fn cluster_name(conf: &CorosyncConf) -> &str {
 fn own_id(host: &Host, conf: &CorosyncConf) -> Result<u32, SetupError> {
     conf.node(&host.name).map(|node| node.id).ok_or_else(|| {
         SetupError::state(
-            format!("corosync.conf lists no host with the name of this one, {}", host.name),
-            "Hafen needs the host name to be the node name: set it with 'hostnamectl set-hostname NAME'",
+            format!("corosync.conf lists no node with the name or an address of this host, {}", host.name),
+            "Run this on a host of the Pacemaker cluster",
         )
     })
 }
@@ -206,7 +231,7 @@ fn own_id(host: &Host, conf: &CorosyncConf) -> Result<u32, SetupError> {
 fn collect(host: &Host, conf: &CorosyncConf, authority: &Authority) -> Result<Pending, SetupError> {
     let key = HostKey::generate()?;
     let certificate = authority.sign(&key.request(&host.name)?, &host.name, own_id(host, conf)?)?;
-    let daemon = init::daemon_json(cluster_name(conf), host.peer_port, true);
+    let daemon = init::daemon_json(cluster_name(conf), host.peer_port, true, Some(&host.name));
     let mut files = init::pki_files(authority, &key, &certificate);
     files.push(("/etc/hafen/daemon.json", daemon.as_bytes(), 0o644));
     Pending::begin(&host.paths, Operation::SwitchOver, &files)
