@@ -265,7 +265,9 @@ impl<'a> Scene<'a> {
             details.push(format!("Reason: {}", record.cause));
         }
         let is_single = |one: &&Whereabouts| !is_fence_device(one) && !self.picture.is_in_clone(one);
-        let mut down: BTreeSet<&String> = self.picture.idle().map(|(one, _)| &one.id).collect();
+        // Of two hosts, the survivor's own fence device has no place left. That is no outage.
+        let idle = self.picture.idle().filter(|(one, _)| !is_fence_device(one));
+        let mut down: BTreeSet<&String> = idle.map(|(one, _)| &one.id).collect();
         if host.state == "unclean" {
             down.extend(self.picture.lost_with(name).filter(is_single).map(|one| &one.id));
         }

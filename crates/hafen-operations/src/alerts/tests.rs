@@ -307,3 +307,14 @@ fn a_thousand_failures_are_one_message_and_fit_into_the_attribute() {
     world.pass(1);
     assert!(!world.published.contains_key("a"), "nothing is left without targets");
 }
+
+#[test]
+fn a_fence_device_without_a_place_does_not_make_a_failover_critical() {
+    let mut world = World::new(1);
+    world.picture.resources[0].agent = "stonith:fence_ipmilan".to_owned();
+    world.pass(10);
+    world.kill("b");
+    world.place(None);
+    world.set("b", "offline", "it was fenced");
+    assert_eq!(world.pass(90), ["WARNING: b is lost"]);
+}
