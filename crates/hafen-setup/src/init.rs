@@ -479,5 +479,6 @@ fn join_line(host: &Host, conf: &CorosyncConf, token: &Token) -> String {
         (port, false) => format!("{place}:{port}"),
         (port, true) => format!("[{place}]:{port}"),
     };
-    format!("echo {token} | hafen join {place} --token-file -")
+    let join = if crate::switch_over::is_unfinished(host) { "switch-over join" } else { "join" };
+    format!("echo {token} | hafen {join} {place} --token-file -")
 }

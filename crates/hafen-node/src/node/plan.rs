@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_protocol::HostId;
+use hafen_protocol::client::LEFT_RUNNING;
 use hafen_protocol::message::{Change, Lineage, Message};
 use hafen_scheduler::{FenceAction, schedule};
 
@@ -406,7 +407,10 @@ impl Node {
                     .get(resource)
                     .is_some_and(|history| !history::is_found_stopped(history))
             };
-            let (resource, _) = runs.clone().find(|(resource, _)| may_run(resource))?;
+            // A daemon that was stopped may never come back, and a clone is meant to run on both.
+            let was_stopped = other.status.attributes.contains_key(LEFT_RUNNING);
+            let matters = |resource: &str| !was_stopped || self.replica.runs_once(resource);
+            let (resource, _) = runs.clone().find(|(resource, _)| may_run(resource) && matters(resource))?;
             Some(format!("{name} cannot leave yet: it runs {resource}, and {} may run it, too", other.uname))
         })
     }

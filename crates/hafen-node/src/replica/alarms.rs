@@ -186,7 +186,7 @@ impl Replica {
     }
 
     /// Whether a resource must not run on two hosts: a fence device may, and what is cloned, unless its instances differ.
-    fn runs_once(&self, name: &str) -> bool {
+    pub(crate) fn runs_once(&self, name: &str) -> bool {
         let id = name.split_once(':').map_or(name, |(id, _)| id);
         let Some(resource) = self.cib().resource(name).or_else(|| self.cib().resource(id)) else {
             return false;

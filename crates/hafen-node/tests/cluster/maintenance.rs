@@ -267,3 +267,17 @@ fn a_host_that_is_stopped_in_it_keeps_what_it_runs_also_when_it_ends() {
         world.until("it runs elsewhere", |world| running_on(world, resource).iter().any(|&on| on != host));
     }
 }
+
+#[test]
+fn all_hosts_can_be_stopped_in_it_although_a_clone_runs_on_each() {
+    let mut world = cluster();
+    let xml =
+        r#"<clone id="c"><primitive id="ping" class="ocf" provider="test" type="vm"/></clone>"#.to_owned();
+    change(&mut world, Edit::Create { section: "resources".to_owned(), xml });
+    change(&mut world, property("maintenance-mode", Some("true")));
+    for host in 1..=3 {
+        world.ask(host, Request::Shutdown);
+        world.until("it is stopped", |world| world.exits.iter().any(|(stopped, _)| *stopped == host));
+    }
+    assert_eq!(running_on(&world, "ping"), [1, 2, 3]);
+}

@@ -90,11 +90,14 @@ pub fn begin(host: &Host, agents: AgentCheck) -> Result<BTreeMap<String, String>
         add_configuration(&mut pending, &cib)?;
         complete(host, pending)?;
     }
+    if !is_unfinished(host) {
+        return Err(SetupError::state("the switch-over is finished already", "See 'hafen status'"));
+    }
     let conf = host.corosync_conf()?;
     let mut lines = BTreeMap::new();
     for node in host.others(&conf) {
         let (_, line) = init::token(host, LIFETIME_SECONDS_DEFAULT)?;
-        lines.insert(node.name, line.replace("hafen join", "hafen switch-over join"));
+        lines.insert(node.name, line);
     }
     Ok(lines)
 }

@@ -36,7 +36,12 @@ pub(super) fn cib(host: &Host) -> Result<Cib, SetupError> {
 /// Has Pacemaker let go of all resources, and returns its configuration.
 pub(super) fn enter_maintenance(host: &Host) -> Result<Cib, SetupError> {
     // Before, too: maintenance mode would leave a move half done.
-    tool(host, "crm_resource", &["--wait"])?;
+    tool(host, "crm_resource", &["--wait", "--timeout", "60s"]).map_err(|error| {
+        SetupError::state(
+            format!("Pacemaker is still busy, and nothing was changed ({error})"),
+            "Look at crm_mon. Repair or stop resources that keep failing, then run this command again",
+        )
+    })?;
     tool(host, "crm_attribute", &["--type", "crm_config", "--name", MAINTENANCE, "--update", "true"])?;
     tool(host, "crm_resource", &["--wait"])?;
     cib_in_maintenance(host)
