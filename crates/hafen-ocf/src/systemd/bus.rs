@@ -1,5 +1,6 @@
 //! systemd on the bus.
 
+use std::convert::Infallible;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -13,6 +14,8 @@ use crate::{AgentError, OcfCode};
 
 /// How often a unit that is on its way is looked at again.
 const LOOK_AGAIN: Duration = Duration::from_millis(250);
+/// How often a stop that has not ended looks whether the host is being drained.
+const UNBLOCK_INTERVAL: Duration = Duration::from_secs(1);
 
 const NO_SUCH_UNIT: &str = "org.freedesktop.systemd1.NoSuchUnit";
 /// Errors that say that no unit of that name can be started here.
@@ -119,7 +122,10 @@ impl Systemd {
             Aim::Stopped => self.manager.stop_unit(unit, "replace").await,
         };
         let result = match begun {
-            Ok(job) => job_end(&mut ended, &job).await?,
+            Ok(job) => tokio::select! {
+                result = job_end(&mut ended, &job) => result?,
+                never = self.unblock_during_drain(unit), if aim == Aim::Stopped => match never {},
+            },
             // What is not loaded does not run. Any other refusal leaves open whether it does.
             Err(error) if aim == Aim::Stopped && is_any(&error, &[NO_SUCH_UNIT]) => "done".to_owned(),
             Err(error) => {
@@ -142,6 +148,18 @@ impl Systemd {
                 Ok(Err(AgentError::generic(text)))
             }
             answer => Ok(answer),
+        }
+    }
+
+    /// While hafen.service stops, systemd holds back the stop of every unit that is ordered before it. The daemon waits for just
+    /// that stop, and its timeout would have the host fenced. A second job merges with the first and lifts its ordering.
+    async fn unblock_during_drain(&self, unit: &str) -> Infallible {
+        loop {
+            tokio::time::sleep(UNBLOCK_INTERVAL).await;
+            let Ok(own) = self.unit("hafen.service").await else { continue };
+            if own.active_state().await.is_ok_and(|state| state == "deactivating") {
+                let _ = self.manager.stop_unit(unit, "ignore-dependencies").await;
+            }
         }
     }
 
@@ -168,7 +186,7 @@ impl Systemd {
         Ok((restart != "no").then(|| AgentError::generic(text)))
     }
 
-    /// Whether the unit runs. One that an earlier release has started is taken as it is today.
+    /// Whether the unit runs. One that an earlier release or Pacemaker has started is taken as it is today.
     async fn look(&self, unit: &str) -> zbus::Result<Answer> {
         if drop_in::is_old(&self.folder, unit) {
             self.take(unit).await?;

@@ -12,6 +12,8 @@ const SERVICE: &str = "[Service]\nRestart=no\n";
 pub(super) const NAME: &str = "zzz-hafen.conf";
 /// The name under which earlier releases wrote it.
 const OLD_NAME: &str = "50-hafen.conf";
+/// What Pacemaker has left, after a switch-over.
+const PACEMAKERS_NAME: &str = "50-pacemaker.conf";
 
 fn folder(units: &Path, unit: &str) -> PathBuf {
     units.join(format!("{unit}.d"))
@@ -30,15 +32,18 @@ pub(super) fn write(units: &Path, unit: &str) -> io::Result<()> {
     Ok(())
 }
 
-/// Whether an earlier release wrote it: then it may be without effect.
+/// Whether an earlier release or only Pacemaker wrote it: then it may be without effect.
 pub(super) fn is_old(units: &Path, unit: &str) -> bool {
-    folder(units, unit).join(OLD_NAME).exists()
+    let has = |name: &str| folder(units, unit).join(name).exists();
+    has(OLD_NAME) || has(PACEMAKERS_NAME) && !has(NAME)
 }
 
 /// Takes it away; whether there was one.
 pub(super) fn remove(units: &Path, unit: &str) -> bool {
     let folder = folder(units, unit);
-    let was = [NAME, OLD_NAME].map(|name| std::fs::remove_file(folder.join(name)).is_ok()).contains(&true);
+    let was = [NAME, OLD_NAME, PACEMAKERS_NAME]
+        .map(|name| std::fs::remove_file(folder.join(name)).is_ok())
+        .contains(&true);
     // Other programs' files keep the folder.
     let _ = std::fs::remove_dir(folder);
     was
