@@ -22,7 +22,7 @@ test('a wrong password is refused, and nothing tells what was wrong', async () =
 });
 
 test('a machine is dragged to another host, and runs on', async () => {
-  await page.getByRole('link', { name: 'Board' }).click();
+  await page.getByRole('link', { name: 'Board', exact: true }).click();
   await page.getByRole('heading', { name: 'All 3 machines run' }).waitFor();
   await isUsable(page);
   const from = await hostOf('vm1').getAttribute('data-host');
@@ -64,7 +64,7 @@ test('by keyboard, too, and the page of a machine says why it is there', async (
 });
 
 test('several are selected in the list, judged together, and move at once', async () => {
-  await page.getByRole('link', { name: 'Board' }).click();
+  await page.getByRole('link', { name: 'Board', exact: true }).click();
   await page.getByRole('link', { name: 'List', exact: true }).click();
   const row = (name) => page.locator(`.list tr[data-name=${name}]`);
   await row('vm1').focus();

@@ -30,7 +30,7 @@ test('two who change the same thing are told', async () => {
 });
 
 test('a machine is restarted, and nothing of that stays', async () => {
-  await page.getByRole('link', { name: 'Board' }).click();
+  await page.getByRole('link', { name: 'Board', exact: true }).click();
   const row = page.locator('.vm[data-name=vm2]');
   await row.locator('.curve path[d^=M]').waitFor({ state: 'attached', timeout: 70_000 });
   await row.click({ button: 'right' });
@@ -40,7 +40,7 @@ test('a machine is restarted, and nothing of that stays', async () => {
   await page.getByText('One that runs is interrupted.').first().waitFor();
   await page.getByRole('button', { name: /^Apply/ }).click();
   await page.getByRole('heading', { name: 'Applied' }).waitFor();
-  await page.getByRole('link', { name: 'Board' }).click();
+  await page.getByRole('link', { name: 'Board', exact: true }).click();
   // It is told on the row, and is no alarm.
   await page.locator('.vm[data-name=vm2] .blue').waitFor();
   await page
@@ -68,7 +68,7 @@ test('standby names first who cannot leave', async () => {
 });
 
 test('a lost host is seen at once, and what it ran starts elsewhere', async () => {
-  await page.getByRole('link', { name: 'Board' }).click();
+  await page.getByRole('link', { name: 'Board', exact: true }).click();
   const lost = await page.evaluate(() => {
     const hosts = [...document.querySelectorAll('.host[data-host]')].map((host) => host.dataset.host);
     return hosts.find((host) => host !== 'host1' && document.querySelector(`[data-host=${host}] .vm`));
