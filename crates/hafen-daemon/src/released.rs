@@ -29,9 +29,11 @@ fn the_store_has_the_whole_configuration() {
     let files = storage::load(&paths.at(config.state_dir())).unwrap();
     let identity =
         Identity { host: HostId(1), uname: "host1".into(), incarnation: Incarnation(1), boot_id: "b".into() };
+    // This snapshot has no list of hosts. The daemon takes Corosync's then.
+    let nodes = Host::this(paths.clone()).unwrap().corosync_conf().unwrap().nodes();
     let settings = Settings {
         cluster: config.cluster,
-        hosts: [(HostId(1), "host1".to_owned())].into(),
+        hosts: nodes.into_iter().map(|node| (HostId(node.id), node.name)).collect(),
         daemon_restart_timeout_ms: config.daemon_restart_timeout_ms,
         startup_wait_ms: config.startup_wait_ms,
         initial_cib: String::new(),
