@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use crate::deadline::Deadline;
 use crate::power_wire::{self, Answer, Request};
-use crate::qemu::parameters::parse_time;
+use crate::values::parse_time;
 
 /// Where the switch listens unless told otherwise.
 pub const SWITCH: &str = "/run/hafen/power-switch.sock";

@@ -10,14 +10,17 @@
 pub mod accel;
 pub mod consoles;
 pub mod deadline;
+pub mod description;
 pub mod fence_lab;
 mod json_lines;
+pub mod operation;
 mod outcome;
 pub mod ping;
 pub mod power_wire;
 pub mod qemu;
 pub mod qmp;
 pub mod systemd;
+mod values;
 
 use std::collections::BTreeMap;
 use std::path::Path;

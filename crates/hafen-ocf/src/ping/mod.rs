@@ -18,8 +18,8 @@ use hafen_protocol::client::{AttributeMode, Request};
 
 use crate::PARAMETER;
 use crate::deadline::Deadline;
+use crate::operation::Operation;
 use crate::outcome::{AgentError, OcfCode};
-use crate::qemu::parameters::Operation;
 use icmp::Patience;
 use parameters::Parameters;
 

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::outcome::{AgentError, OcfCode};
-use crate::qemu::parameters::parse_time;
+use crate::values::parse_time;
 
 /// Hosts in the list, at most: all are asked in one breath.
 pub const HOSTS_MAXIMUM: usize = 64;

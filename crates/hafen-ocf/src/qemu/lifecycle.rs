@@ -9,9 +9,10 @@ use serde_json::Value;
 use super::command::Arrival;
 use super::instance::{Instance, Launch, Note, Sight, has_ended};
 use super::migration::{self, Settlement};
-use super::parameters::{Operation, Parameters};
+use super::parameters::Parameters;
 use crate::accel;
 use crate::deadline::Deadline;
+use crate::operation::Operation;
 use crate::outcome::{AgentError, OcfCode};
 use crate::qmp::{Qmp, QmpError};
 

@@ -1,8 +1,7 @@
 //! The metadata of `ocf:hafen:qemu`.
 
-use std::fmt::Write;
-
 use super::parameters::DESCRIPTIONS;
+use crate::description::Agent;
 
 /// The actions with the times that are advised: name, timeout and interval in seconds.
 const ACTIONS: [(&str, u32, Option<u32>); 7] = [
@@ -23,39 +22,11 @@ monitor: 0 when the guest runs (also while it sleeps, or in the pause of a live 
 
 Live migration needs the same paths on both hosts and a receiver (hafen ocf qemu-receiver MIGRATE_DIR/NODE.sock) on the target. The guest runs on the target only once it is paused here for good; if anything fails before, it goes on here.";
 
-/// Text for an element's content or an attribute's value.
-fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
-}
-
-/// The metadata as XML, in the form of OCF's resource agent API 1.1.
+/// The metadata as XML.
 pub fn to_xml() -> String {
-    let mut xml =
-        String::from("<?xml version=\"1.0\"?>\n<!DOCTYPE resource-agent SYSTEM \"ra-api-1.dtd\">\n");
-    let version = env!("CARGO_PKG_VERSION");
-    // Writing to a string cannot fail.
-    let _ = writeln!(xml, "<resource-agent name=\"qemu\" version=\"{version}\">\n  <version>1.1</version>");
-    let _ = writeln!(xml, "  <longdesc lang=\"en\">{}</longdesc>", escaped(LONG));
-    xml.push_str("  <shortdesc lang=\"en\">Runs a virtual machine in QEMU</shortdesc>\n  <parameters>\n");
-    for parameter in &DESCRIPTIONS {
-        let required = u8::from(parameter.required);
-        let unique = if parameter.name == "name" { " unique-group=\"name\" unique=\"1\"" } else { "" };
-        let _ = writeln!(xml, "    <parameter name=\"{}\" required=\"{required}\"{unique}>", parameter.name);
-        let _ = writeln!(xml, "      <longdesc lang=\"en\">{}</longdesc>", escaped(parameter.long));
-        let _ = writeln!(xml, "      <shortdesc lang=\"en\">{}</shortdesc>", escaped(parameter.short));
-        let default = parameter.default.map(|value| format!(" default=\"{}\"", escaped(value)));
-        let kind = parameter.kind;
-        let _ = writeln!(xml, "      <content type=\"{kind}\"{}/>", default.unwrap_or_default());
-        xml.push_str("    </parameter>\n");
-    }
-    xml.push_str("  </parameters>\n  <actions>\n");
-    for (name, timeout, interval) in ACTIONS {
-        let interval = interval.map(|seconds| format!(" depth=\"0\" interval=\"{seconds}s\""));
-        let interval = interval.unwrap_or_default();
-        let _ = writeln!(xml, "    <action name=\"{name}\" timeout=\"{timeout}s\"{interval}/>");
-    }
-    xml.push_str("  </actions>\n</resource-agent>\n");
-    xml
+    let short = "Runs a virtual machine in QEMU";
+    Agent { name: "qemu", short, long: LONG, unique: "name", parameters: &DESCRIPTIONS, actions: &ACTIONS }
+        .to_xml()
 }
 
 #[cfg(test)]

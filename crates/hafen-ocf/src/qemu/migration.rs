@@ -17,9 +17,10 @@ use serde_json::{Value, json};
 
 use super::instance::{Arriving, Fate, Instance, Launch, Note, Outgoing, Sight, has_ended};
 use super::lifecycle::{Meaning, meaning};
-use super::parameters::{Operation, Parameters};
+use super::parameters::Parameters;
 use crate::deadline::Deadline;
 use crate::json_lines;
+use crate::operation::Operation;
 use crate::outcome::{AgentError, OcfCode};
 use crate::qmp::{Qmp, QmpError, connect};
 

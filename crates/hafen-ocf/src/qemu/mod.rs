@@ -8,10 +8,12 @@ mod migration;
 pub mod parameters;
 pub mod receiver;
 
+use crate::operation::Operation;
 use crate::outcome::{AgentError, OcfCode};
+use crate::values::parse_time;
 use crate::{PARAMETER, consoles};
 use instance::{Instance, Launch, Note};
-use parameters::{Operation, Parameters, parse_time};
+use parameters::Parameters;
 
 /// Runs an action with the parameters of the environment; the exit status.
 pub(crate) fn main(action: &str) -> i32 {

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::description::{Description, parameter};
 use crate::outcome::{AgentError, OcfCode};
+use crate::values::{configured, parse_boolean, parse_number, parse_time};
 
 /// The default folder of the state of running virtual machines.
 pub const STATE_DIR: &str = "/run/hafen/qemu";
@@ -13,35 +15,6 @@ pub const STATE_DIR: &str = "/run/hafen/qemu";
 pub const STATE_DIR_VARIABLE: &str = "HAFEN_QEMU_STATE_DIR";
 /// The longest path of a Unix socket, in bytes, less the longest file name that is put behind the folder.
 const STATE_DIR_BYTES_LIMIT: usize = 107 - "/control.sock".len();
-
-/// One parameter as the metadata tells it.
-pub struct Description {
-    /// Its name.
-    pub name: &'static str,
-    /// `string`, `integer`, `time`.
-    pub kind: &'static str,
-    /// The default; none when it must be given or has no value.
-    pub default: Option<&'static str>,
-    /// Whether it must be given.
-    pub required: bool,
-    /// Its meaning in a few words.
-    pub short: &'static str,
-    /// Its meaning in full.
-    pub long: &'static str,
-}
-
-macro_rules! parameter {
-    ($name:literal, $kind:literal, $default:expr, $required:literal, $short:literal, $long:literal) => {
-        Description {
-            name: $name,
-            kind: $kind,
-            default: $default,
-            required: $required,
-            short: $short,
-            long: $long,
-        }
-    };
-}
 
 /// All parameters, in the order of the metadata.
 pub const DESCRIPTIONS: [Description; 22] = [
@@ -245,44 +218,6 @@ pub struct Parameters {
     pub state_dir: PathBuf,
 }
 
-/// What the cluster manager says about the operation itself.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Operation {
-    /// The time that it may take.
-    pub timeout: Duration,
-    /// The node that a `migrate_to` goes to.
-    pub migrate_target: Option<String>,
-    /// The node that a `migrate_from` comes from.
-    pub migrate_source: Option<String>,
-}
-
-/// The time of an operation of which none was told.
-const OPERATION_TIMEOUT: Duration = Duration::from_secs(60);
-
-impl Operation {
-    /// Reads the operation from variables, by their full names.
-    pub fn from_variables(variable: impl Fn(&str) -> Option<String>) -> Self {
-        let value =
-            |name: &str| variable(&format!("OCF_RESKEY_CRM_meta_{name}")).filter(|text| !text.is_empty());
-        let timeout = value("timeout").and_then(|text| text.parse().ok()).map(Duration::from_millis);
-        Self {
-            timeout: timeout.unwrap_or(OPERATION_TIMEOUT),
-            migrate_target: value("migrate_target"),
-            migrate_source: value("migrate_source"),
-        }
-    }
-
-    /// The time after which the agent itself gives up, so that it can still say why: a tenth before the timeout.
-    pub fn own_limit(&self) -> Duration {
-        self.timeout.mul_f64(0.9)
-    }
-
-    /// Two thirds of the timeout.
-    pub fn two_thirds(&self) -> Duration {
-        self.timeout.mul_f64(2.0 / 3.0)
-    }
-}
-
 impl Parameters {
     /// Reads the parameters from variables, by their full names (`OCF_RESKEY_memory`, `OCF_RESOURCE_INSTANCE`).
     pub fn from_variables(variable: impl Fn(&str) -> Option<String>) -> Result<Self, AgentError> {
@@ -393,39 +328,6 @@ impl Parameters {
         }
         Ok(Path::new(folder).join(format!("{node}.sock")))
     }
-}
-
-fn configured(name: &str, value: &str, wanted: &str) -> AgentError {
-    AgentError::new(OcfCode::Configured, format!("parameter {name}='{value}': must be {wanted}"))
-}
-
-fn parse_boolean(name: &str, value: &str) -> Result<bool, AgentError> {
-    match value.to_ascii_lowercase().as_str() {
-        "true" | "yes" | "on" | "y" | "1" => Ok(true),
-        "false" | "no" | "off" | "n" | "0" => Ok(false),
-        _ => Err(configured(name, value, "true or false")),
-    }
-}
-
-fn parse_number<T: std::str::FromStr>(name: &str, value: &str) -> Result<T, AgentError> {
-    value.parse().map_err(|_| configured(name, value, "a number"))
-}
-
-/// A time as the cluster's options write it: seconds, or with a unit (`ms`, `s`, `m`, `min`, `h`).
-pub fn parse_time(name: &str, value: &str) -> Result<Duration, AgentError> {
-    let value = value.trim();
-    let digits = value.bytes().take_while(u8::is_ascii_digit).count();
-    let (number, unit) = value.split_at(digits);
-    let factor = match unit.trim() {
-        "ms" | "msec" => 1,
-        "" | "s" | "sec" => 1000,
-        "m" | "min" => 60_000,
-        "h" | "hr" => 3_600_000,
-        _ => return Err(configured(name, value, "a time such as 30s")),
-    };
-    let milliseconds = number.parse::<u64>().ok().and_then(|number| number.checked_mul(factor));
-    let milliseconds = milliseconds.ok_or_else(|| configured(name, value, "a time such as 30s"))?;
-    Ok(Duration::from_millis(milliseconds))
 }
 
 #[cfg(test)]

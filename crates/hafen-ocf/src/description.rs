@@ -1,0 +1,88 @@
+//! An agent's metadata, made from tables.
+
+use std::fmt::Write;
+
+/// One parameter as the metadata tells it.
+pub struct Description {
+    /// Its name.
+    pub name: &'static str,
+    /// `string`, `integer`, `time`.
+    pub kind: &'static str,
+    /// The default; none when it must be given or has no value.
+    pub default: Option<&'static str>,
+    /// Whether it must be given.
+    pub required: bool,
+    /// Its meaning in a few words.
+    pub short: &'static str,
+    /// Its meaning in full.
+    pub long: &'static str,
+}
+
+macro_rules! parameter {
+    ($name:literal, $kind:literal, $default:expr, $required:literal, $short:literal, $long:literal) => {
+        Description {
+            name: $name,
+            kind: $kind,
+            default: $default,
+            required: $required,
+            short: $short,
+            long: $long,
+        }
+    };
+}
+
+pub(crate) use parameter;
+
+/// What an agent says of itself.
+pub(crate) struct Agent<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) short: &'a str,
+    pub(crate) long: &'a str,
+    /// The parameter in which all resources differ.
+    pub(crate) unique: &'a str,
+    pub(crate) parameters: &'a [Description],
+    /// Name, and the advised timeout and interval in seconds.
+    pub(crate) actions: &'a [(&'a str, u32, Option<u32>)],
+}
+
+/// Text for an element's content or an attribute's value.
+pub(crate) fn escaped(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+}
+
+impl Agent<'_> {
+    /// In the form of OCF's resource agent API 1.1.
+    pub(crate) fn to_xml(&self) -> String {
+        let mut xml =
+            String::from("<?xml version=\"1.0\"?>\n<!DOCTYPE resource-agent SYSTEM \"ra-api-1.dtd\">\n");
+        let (name, version) = (self.name, env!("CARGO_PKG_VERSION"));
+        // Writing to a string cannot fail.
+        let _ =
+            writeln!(xml, "<resource-agent name=\"{name}\" version=\"{version}\">\n  <version>1.1</version>");
+        let _ = writeln!(xml, "  <longdesc lang=\"en\">{}</longdesc>", escaped(self.long));
+        let _ = writeln!(xml, "  <shortdesc lang=\"en\">{}</shortdesc>\n  <parameters>", escaped(self.short));
+        for parameter in self.parameters {
+            let (name, required) = (parameter.name, u8::from(parameter.required));
+            let unique = if name == self.unique {
+                format!(" unique-group=\"{name}\" unique=\"1\"")
+            } else {
+                String::new()
+            };
+            let _ = writeln!(xml, "    <parameter name=\"{name}\" required=\"{required}\"{unique}>");
+            let _ = writeln!(xml, "      <longdesc lang=\"en\">{}</longdesc>", escaped(parameter.long));
+            let _ = writeln!(xml, "      <shortdesc lang=\"en\">{}</shortdesc>", escaped(parameter.short));
+            let default = parameter.default.map(|value| format!(" default=\"{}\"", escaped(value)));
+            let kind = parameter.kind;
+            let _ = writeln!(xml, "      <content type=\"{kind}\"{}/>", default.unwrap_or_default());
+            xml.push_str("    </parameter>\n");
+        }
+        xml.push_str("  </parameters>\n  <actions>\n");
+        for (name, timeout, interval) in self.actions {
+            let interval = interval.map(|seconds| format!(" depth=\"0\" interval=\"{seconds}s\""));
+            let interval = interval.unwrap_or_default();
+            let _ = writeln!(xml, "    <action name=\"{name}\" timeout=\"{timeout}s\"{interval}/>");
+        }
+        xml.push_str("  </actions>\n</resource-agent>\n");
+        xml
+    }
+}

@@ -1,0 +1,41 @@
+//! The operation that an agent is called for.
+
+use std::time::Duration;
+
+/// What the cluster manager says about the operation itself.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Operation {
+    /// The time that it may take.
+    pub timeout: Duration,
+    /// The node that a `migrate_to` goes to.
+    pub migrate_target: Option<String>,
+    /// The node that a `migrate_from` comes from.
+    pub migrate_source: Option<String>,
+}
+
+/// The time of an operation of which none was told.
+const OPERATION_TIMEOUT: Duration = Duration::from_secs(60);
+
+impl Operation {
+    /// Reads the operation from variables, by their full names.
+    pub fn from_variables(variable: impl Fn(&str) -> Option<String>) -> Self {
+        let value =
+            |name: &str| variable(&format!("OCF_RESKEY_CRM_meta_{name}")).filter(|text| !text.is_empty());
+        let timeout = value("timeout").and_then(|text| text.parse().ok()).map(Duration::from_millis);
+        Self {
+            timeout: timeout.unwrap_or(OPERATION_TIMEOUT),
+            migrate_target: value("migrate_target"),
+            migrate_source: value("migrate_source"),
+        }
+    }
+
+    /// The time after which the agent itself gives up, so that it can still say why: a tenth before the timeout.
+    pub fn own_limit(&self) -> Duration {
+        self.timeout.mul_f64(0.9)
+    }
+
+    /// Two thirds of the timeout.
+    pub fn two_thirds(&self) -> Duration {
+        self.timeout.mul_f64(2.0 / 3.0)
+    }
+}
