@@ -8,6 +8,7 @@
 pub mod client;
 pub mod conformance;
 pub mod frame;
+pub mod handover;
 pub mod machine;
 pub mod message;
 pub mod quorum;

@@ -35,6 +35,8 @@ pub enum Service {
     Hafen,
     /// Pacemaker, for the switch-over.
     Pacemaker,
+    /// libvirt's daemon.
+    Libvirt,
 }
 
 impl Service {
@@ -45,6 +47,7 @@ impl Service {
             Self::QuorumDevice => "corosync-qdevice",
             Self::Hafen => "hafen",
             Self::Pacemaker => "pacemaker",
+            Self::Libvirt => "libvirtd",
         }
     }
 }

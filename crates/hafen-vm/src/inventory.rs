@@ -10,6 +10,10 @@ use crate::sets::values;
 pub enum VmAgent {
     /// `ocf:hafen:qemu`
     HafenQemu,
+    /// `ocf:hafen:libvirt`
+    HafenLibvirt,
+    /// `ocf:hafen:xen`
+    HafenXen,
     /// `ocf:heartbeat:VirtualDomain`
     VirtualDomain,
     /// `ocf:heartbeat:Xen`
@@ -17,7 +21,8 @@ pub enum VmAgent {
 }
 
 impl VmAgent {
-    const ALL: [Self; 3] = [Self::HafenQemu, Self::VirtualDomain, Self::Xen];
+    const ALL: [Self; 5] =
+        [Self::HafenQemu, Self::HafenLibvirt, Self::HafenXen, Self::VirtualDomain, Self::Xen];
 
     /// The agent of that name (`ocf:hafen:qemu`), if it runs virtual machines.
     pub fn named(name: &str) -> Option<Self> {
@@ -28,8 +33,8 @@ impl VmAgent {
     fn file_parameter(self) -> Option<&'static str> {
         match self {
             Self::HafenQemu => None,
-            Self::VirtualDomain => Some("config"),
-            Self::Xen => Some("xmfile"),
+            Self::HafenLibvirt | Self::VirtualDomain => Some("config"),
+            Self::HafenXen | Self::Xen => Some("xmfile"),
         }
     }
 
@@ -37,6 +42,8 @@ impl VmAgent {
     pub fn as_str(self) -> &'static str {
         match self {
             Self::HafenQemu => "ocf:hafen:qemu",
+            Self::HafenLibvirt => "ocf:hafen:libvirt",
+            Self::HafenXen => "ocf:hafen:xen",
             Self::VirtualDomain => "ocf:heartbeat:VirtualDomain",
             Self::Xen => "ocf:heartbeat:Xen",
         }
