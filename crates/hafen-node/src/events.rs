@@ -3,6 +3,7 @@
 
 use hafen_protocol::HostId;
 use hafen_protocol::client::{Event, EventResult};
+use hafen_protocol::handover::{Found, Step};
 use hafen_protocol::message::{
     Execute, FenceResult, FenceStart, HostChange, LoadLevel, OperationResult, ProofLevel,
 };
@@ -280,6 +281,7 @@ pub(crate) fn result(result: &OperationResult, host: &str) -> Event {
     let because = reason.as_ref().map_or_else(String::new, |reason| format!(" ({reason})"));
     let text = format!("{} {} on {host} ended: {outcome}{because}", order.task, order.resource);
     let ended = match result.op_status {
+        0 if found(result).is_some() => EventResult::Ok,
         0 if order.expected_rc().is_none_or(|expected| expected == result.rc) => EventResult::Ok,
         1 => EventResult::Cancelled,
         _ => EventResult::Failed,
@@ -294,9 +296,31 @@ pub(crate) fn result(result: &OperationResult, host: &str) -> Event {
     of_order(order, host, event)
 }
 
+/// What a step of a broken migration found, in words.
+fn found(result: &OperationResult) -> Option<&'static str> {
+    Step::named(&result.order.task)?;
+    Some(match crate::replica::found_by(result)? {
+        Found::Running => "it runs there",
+        Found::Absent => "no copy there",
+        Found::Held => "a paused copy there",
+        Found::Left => "it has left",
+    })
+}
+
+/// A broken migration is settled.
+pub(crate) fn migration_settled(order: &Execute, has_moved: bool) -> Event {
+    let (source, target) = crate::history::migration_of(order).unwrap_or_default();
+    let text = match has_moved {
+        true => format!("{} continues on {target}: its copy on {source} is gone", order.resource),
+        false => format!("{} was not moved from {source} to {target}", order.resource),
+    };
+    of_resource(&order.resource, event("migration-settled", text, "its migration broke"))
+}
+
 /// A result in words.
 pub(crate) fn outcome(result: &OperationResult) -> String {
     match result.op_status {
+        0 if let Some(found) = found(result) => found.to_owned(),
         0 if result.order.expected_rc() == Some(result.rc) => "as expected".to_owned(),
         0 => format!("status {}", result.rc),
         1 => "cancelled".to_owned(),

@@ -52,7 +52,13 @@ pub fn record_arriving(status: &mut HostStatus, order: &Execute) {
     status.arriving.insert(order.resource.clone(), order.clone());
 }
 
-/// The order was never carried out.
+/// Records that a migration failed and left the resource as it was. Its recurring operations ended when it began.
+pub(crate) fn record_stay(status: &mut HostStatus, order: &Execute) {
+    forget_watches(history_of(status, order));
+    drop_pending(status, order);
+}
+
+/// The order was never carried out, or leaves no record.
 pub fn drop_pending(status: &mut HostStatus, order: &Execute) {
     if let Some(history) = status.resources.get_mut(&order.resource) {
         take_pending(history, order);
@@ -160,6 +166,7 @@ pub fn forget_recurring(status: &mut HostStatus, resource: &str, task: &str, int
 
 /// Forgets a resource's history, but not what is still being done.
 pub fn forget(status: &mut HostStatus, resource: &str) {
+    status.broken_migrations.retain(|name, broken| name != resource || broken.next.is_some());
     if let Some(history) = status.resources.get_mut(resource) {
         history.operations.clear();
         history.pending.retain(|_, order| order.interval_ms == 0);

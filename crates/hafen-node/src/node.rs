@@ -18,6 +18,7 @@ mod election;
 mod fence;
 mod fencing_report;
 mod greeting;
+mod handovers;
 mod hosts;
 mod live_cib;
 mod load;

@@ -4,6 +4,7 @@ mod alarms;
 mod arrivals;
 mod configuration;
 mod fence_records;
+mod handovers;
 mod merging;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -21,6 +22,7 @@ use serde::{Deserialize, Serialize};
 
 pub use arrivals::{Arrival, Arrivals};
 pub use configuration::{Configuration, Follow};
+pub(crate) use handovers::{Progress, found_by};
 
 use crate::events::Loss;
 

@@ -126,6 +126,12 @@ fn departures(hosts: &[HostSnapshot<'_>]) -> Departures {
             let pending = pending.filter_map(crate::history::migration_of);
             told.extend(ended.chain(pending).map(|(_, target)| (resource.clone(), target)));
         }
+        for (resource, broken) in
+            host.status.broken_migrations.iter().filter(|(_, broken)| broken.next.is_some())
+        {
+            let ends = crate::history::migration_of(&broken.failure.order);
+            told.extend(ends.map(|(_, target)| (resource.clone(), target)));
+        }
     }
     told
 }
@@ -141,7 +147,10 @@ fn write_unknown_arrival(
     order: &Execute,
     uname: &str,
 ) {
-    if !place.left_alone && place.in_ccm == "true" {
+    // What was deleted meanwhile is not probed, but stopped.
+    let id = order.resource.split(':').next().unwrap_or_default();
+    let is_configured = [id, &order.resource].iter().any(|id| document.by_id(id).is_some());
+    if is_configured && !place.left_alone && place.in_ccm == "true" {
         return;
     }
     let kind = (order.class.as_str(), order.provider.as_deref(), order.agent.as_str());

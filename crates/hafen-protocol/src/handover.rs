@@ -8,11 +8,31 @@
 //! destroys it and boots the guest. `monitor` reports the source's copy as running, an incomplete copy as stopped, and a complete one
 //! that arrived and was not resumed as failed.
 
-/// The agents of the provider `hafen` that keep this contract.
-pub const AGENTS: [&str; 2] = ["libvirt", "xen"];
+use serde::{Deserialize, Serialize};
+
+use crate::message::OperationResult;
+
+/// Whether an agent keeps this contract.
+#[must_use]
+pub fn is_kept_by(provider: Option<&str>, agent: &str) -> bool {
+    provider == Some("hafen") && matches!(agent, "libvirt" | "xen")
+}
+
+/// A migration that failed, as its source has it on record. The source owns the guest for as long as this record exists.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct BrokenMigration {
+    /// How `migrate_to` ended.
+    pub failure: OperationResult,
+    /// What is done next; nothing once it is settled.
+    pub next: Option<Step>,
+    /// Why that step gave no answer when it was last tried.
+    pub trouble: Option<String>,
+    /// How many migrations from this host have failed in a row.
+    pub count: u32,
+}
 
 /// An action of an agent that settles a broken migration. It gets the parameters and meta attributes of the `migrate_to`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Step {
     /// On the source: end the transfer, and wait until the copy no longer changes its state by itself.
     Abort,

@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::client::Failure;
+use crate::handover::BrokenMigration;
 use crate::sharing::CopyOnChange;
 use crate::view::{HostId, Incarnation, MemberId, ViewId};
 
@@ -349,6 +350,9 @@ pub struct HostStatus {
     /// tells whether they are here. The source's record tells it too, but goes with the source.
     #[serde(default)]
     pub arriving: BTreeMap<String, Execute>,
+    /// Migrations from here that failed and left the resource here, by resource.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub broken_migrations: BTreeMap<String, BrokenMigration>,
     /// The highest `OperationResult::sequence` that is recorded here: a result seen again counts once.
     pub results_through: u64,
 }
@@ -455,7 +459,7 @@ impl Execute {
 pub const OUTPUT_BYTES_MAXIMUM: usize = 512;
 
 /// How an operation ended.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct OperationResult {
     /// The order that it answers; for a recurring operation the order that set it up.
     pub order: Execute,

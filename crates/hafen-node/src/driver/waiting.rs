@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use hafen_protocol::{HostId, Now};
+use hafen_protocol::{HostId, Now, handover};
 use hafen_scheduler::ActionKind;
 
 use super::{Driver, Outcome, Step, command, limits};
@@ -118,7 +118,11 @@ impl Driver {
     /// Which limit an action that is ready runs into.
     pub(super) fn held_back(&self, id: u32) -> Option<WaitingFor> {
         let action = self.plan.action(id)?;
-        let ActionKind::Resource { task, .. } = &action.kind else { return None };
+        let ActionKind::Resource { task, resource, .. } = &action.kind else { return None };
+        if task == "migrate_from" && handover::is_kept_by(resource.provider.as_deref(), &resource.type_) {
+            // The guest is paused until then.
+            return None;
+        }
         let host = command::host_of(action).ok()?;
         let load = self.load.get(&host).copied().unwrap_or_default();
         let reached = |limit: i64, load: usize| i64::try_from(load).is_ok_and(|load| load >= limit);

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use hafen_protocol::client::LEFT_RUNNING;
+use hafen_protocol::handover::Step;
 use hafen_protocol::message::{Change, Execute, Message, OperationResult, Operator};
 use hafen_protocol::{HostId, Incarnation, MemberId};
 
@@ -152,6 +153,7 @@ impl Node {
         let Some(record) = self.replica.hosts.get_mut(&order.host) else { return };
         history::record_pending(&mut record.status, &order);
         self.expect_arrival(&order);
+        self.replica.handover_ordered(&order);
         self.requests.unsettled_quietly(position);
         if order.host == self.me().host {
             self.log_execute(&order);
@@ -198,18 +200,21 @@ impl Node {
         }
         let start_failure_is_fatal = self.start_failure_is_fatal();
         self.planner.refreshing.remove(&(from.host, result.order.resource.clone()));
+        let is_for_history = !self.handover_result_delivered(position, result);
         let Some(record) = self.replica.hosts.get_mut(&from.host) else { return };
         record.status.results_through = result.sequence;
         let uname = record.uname.clone();
-        let consequence = history::record_result(&mut record.status, result, &uname, start_failure_is_fatal);
+        let consequence = is_for_history
+            .then(|| history::record_result(&mut record.status, result, &uname, start_failure_is_fatal));
         if from == self.me() {
             // Remembered first: what the executor may forget must be on record here.
             self.remember();
             self.outputs.push_back(Output::AcknowledgeResults { through: result.sequence });
         }
-        if from == self.me() {
+        if from == self.me() && Step::named(&result.order.task).is_none() {
             self.alert_operation(result);
         }
+        let Some(consequence) = consequence else { return };
         let order = &result.order;
         if matches!(order.task.as_str(), "start" | "stop") && (result.rc, result.op_status) == (0, 0) {
             let stopped_on = (order.task == "stop").then_some(uname.as_str());

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_protocol::HostId;
 use hafen_protocol::client::LEFT_RUNNING;
+use hafen_protocol::handover;
 use hafen_protocol::message::{Change, Lineage, Message};
-use hafen_scheduler::{FenceAction, schedule};
+use hafen_scheduler::FenceAction;
 
 use super::Node;
 use super::log::Cause;
@@ -39,6 +40,7 @@ impl Node {
         }
         self.step_operator_fencings();
         self.step_driver();
+        self.step_handovers();
         self.step_schedule();
         self.step_driver();
         self.step_early_fencing();
@@ -134,6 +136,10 @@ impl Node {
         if self.quorate() {
             return None;
         }
+        let hands_over = handover::is_kept_by(order.provider.as_deref(), &order.agent);
+        if hands_over && order.task.starts_with("migrate_") && !self.may_hand_over() {
+            return Some(format!("{} is not handed over without quorum", order.resource));
+        }
         let target = match order.task.as_str() {
             "start" | "promote" => Some(order.host),
             _ => self.replica.target_of(order),
@@ -190,9 +196,9 @@ impl Node {
             return;
         }
         let Some(cause) = self.planner.cause.take() else { return };
-        let cib = self.planning_cib();
+        let mut cib = self.planning_cib();
         let now = self.now.epoch_seconds();
-        let mut plan = schedule(&cib, now);
+        let mut plan = self.plan_around_failed_migrations(&mut cib, now);
         self.look_first(&mut plan);
         self.planner.warnings = plan.warnings.clone();
         self.planner.unfenceable.clear();
@@ -275,7 +281,8 @@ impl Node {
         let driver = planner.driver.as_ref().and_then(Driver::poll_timeout);
         let early = planner.fences_early_at().filter(|at| *at > self.now.monotonic_ms);
         let pause = self.quorum_pause_ends();
-        [lost, start, held_back, pause, overdue, driver, early, planner.recheck_at]
+        let step = planner.handover_pauses.values().copied().filter(|at| *at > self.now.monotonic_ms).min();
+        [lost, start, held_back, pause, step, overdue, driver, early, planner.recheck_at]
             .into_iter()
             .flatten()
             .min()

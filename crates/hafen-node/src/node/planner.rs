@@ -61,6 +61,9 @@ pub(super) struct Planner {
     pub(super) repeats: u32,
     pub(super) last_plan: Vec<String>,
     pub(super) fence_number: u64,
+    /// How many steps of broken migrations were ordered.
+    pub(super) step_number: u64,
+    pub(super) handover_pauses: super::handovers::Pauses,
     /// What was forgotten to be looked for anew, and was not found yet.
     pub(super) refreshing: super::refresh::Refreshing,
     /// The hosts that were told to look again at a resource.
@@ -78,6 +81,7 @@ impl Planner {
         *self = Planner {
             transition: self.transition,
             fence_number: self.fence_number,
+            step_number: self.step_number,
             attempts: std::mem::take(&mut self.attempts),
             operator_fencings: std::mem::take(&mut self.operator_fencings),
             cause: self.cause.take(),

@@ -62,7 +62,7 @@ impl Node {
                 took_ms: failure.exec_time_ms,
             })
         });
-        failed.collect()
+        failed.chain(self.failed_migrations()).collect()
     }
 }
 

@@ -3,7 +3,8 @@
 use hafen_cib::{Cib, Element};
 use hafen_protocol::HostId;
 use hafen_protocol::client::{
-    Advice, GapExtent, HostReport, LEFT_RUNNING, ProtectionGap, ResourceReport, StatusReport, UNKNOWN,
+    Advice, FailedOperation, GapExtent, HostReport, LEFT_RUNNING, ProtectionGap, ResourceReport,
+    StatusReport, UNKNOWN,
 };
 use hafen_protocol::message::{PROTOCOL_VERSION, ProofLevel};
 use hafen_scheduler::{Extent, Gap, left_alone, leftovers, protection};
@@ -265,10 +266,15 @@ impl Node {
                 }
             }
         }
+        let is_unsettled = self
+            .replica
+            .broken_migrations()
+            .any(|(_, broken)| broken.next.is_some() && broken.failure.order.resource == id);
         let state = match doing.as_deref() {
             Some("start") => "starting",
             Some("stop") => "stopping",
-            Some("migrate_to" | "migrate_from") => "migrating",
+            Some(task) if task.starts_with("migrate_") => "migrating",
+            _ if is_unsettled => "migrating",
             // Nobody knows what a failed stop left behind, and nobody may find out by fencing.
             _ if blocked => "blocked",
             _ if !unseen.is_empty() && hosts.iter().all(|host| unseen.contains(&host.as_str())) => UNKNOWN,
@@ -303,19 +309,10 @@ impl Node {
     }
 
     fn failure_lines(&self) -> Vec<String> {
-        let mut lines = Vec::new();
-        for record in self.replica.hosts.values() {
-            for (id, history) in &record.status.resources {
-                if let Some(failure) = history::told_failure(history) {
-                    let (task, reason) = (&failure.task, because(&failure.exit_reason));
-                    lines.push(format!(
-                        "{task} of {id} on {} ended with {}{reason}",
-                        record.uname, failure.rc
-                    ));
-                }
-            }
-        }
-        lines
+        let line = |FailedOperation { task, resource, host, rc, reason, .. }| {
+            format!("{task} of {resource} on {host} ended with {rc}{}", because(&reason))
+        };
+        self.failed_operations().into_iter().map(line).collect()
     }
 
     fn leftover_lines(&self) -> Vec<String> {

@@ -303,8 +303,12 @@ impl Node {
             if !values.is_empty() {
                 messages.push(Message::Attributes { host, values, transition_key: None });
             }
-            let is_meant =
-                |history| failures.is_none() || history::failed_operation(history, operation.as_deref());
+            let stayed =
+                record.status.broken_migrations.get(resource).is_some_and(|broken| broken.next.is_none())
+                    && operation.as_deref().is_none_or(|operation| operation == "migrate_to_0");
+            let is_meant = |history| {
+                failures.is_none() || stayed || history::failed_operation(history, operation.as_deref())
+            };
             if record.status.resources.get(resource).is_some_and(is_meant) {
                 let resource = resource.to_string();
                 messages.push(Message::Forget { host, resource, operation: None, transition_key: None });

@@ -30,12 +30,14 @@ impl Replica {
         self.host_by_name(&target)
     }
 
-    /// The migrations away from a host that have not ended.
+    /// The migrations away from a host that have not ended, or are not settled.
     pub(crate) fn migrations_from(&self, source: HostId) -> Vec<Execute> {
         let histories =
             self.hosts.get(&source).into_iter().flat_map(|record| record.status.resources.values());
         let orders = histories.flat_map(|history| history.pending.values());
-        orders.filter(|order| order.task == "migrate_to").cloned().collect()
+        let open = self.broken_migrations().filter(|(host, broken)| *host == source && broken.next.is_some());
+        let open = open.map(|(_, broken)| &broken.failure.order);
+        orders.filter(|order| order.task == "migrate_to").chain(open).cloned().collect()
     }
 
     /// A migration has ended, or its source is off. What its target found before says nothing: the resource may have arrived since.

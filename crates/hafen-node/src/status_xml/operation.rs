@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use hafen_cib::xml::Shape;
 use hafen_cib::{Document, FEATURE_SET, NodeId};
+use hafen_protocol::handover::Step;
 use hafen_protocol::message::{Execute, OperationRecord, ResourceHistory};
 
 use super::ORIGIN;
@@ -46,7 +47,8 @@ pub(super) fn pending_of(
     uname: &str,
 ) -> BTreeMap<String, OperationRecord> {
     let id = |order: &Execute| history::record_id(resource, &order.task, order.interval_ms);
-    history.pending.values().map(|order| (id(order), pending_record(order, uname))).collect()
+    let recorded = history.pending.values().filter(|order| Step::named(&order.task).is_none());
+    recorded.map(|order| (id(order), pending_record(order, uname))).collect()
 }
 
 /// The same of a host that is left alone. Whether what it was told is done nobody can tell: until then what brings a resource up counts as

@@ -1,4 +1,4 @@
-//! Mistakes that a node can be given, to see that the simulation catches them. Each was made once. None is there unless a test
+//! Mistakes that a node can be given, to see that the simulation catches them. None is there unless a test
 //! asks for it.
 
 use crate::Node;
@@ -16,6 +16,8 @@ pub enum Mistake {
     WaitForTheHanging,
     /// What follows a copy is taken for saved when the copy arrives.
     CountCopyAsSaved,
+    /// After a broken migration the target's copy is resumed before the source's is destroyed.
+    ResumeTooEarly,
 }
 
 impl Node {

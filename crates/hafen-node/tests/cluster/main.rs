@@ -7,6 +7,7 @@ mod crooked;
 mod events;
 mod failures;
 mod greeting;
+mod handovers;
 mod hosts;
 mod limits;
 mod loss;

@@ -1,0 +1,238 @@
+//! Settling broken migrations, and keeping plans from trying them again too soon.
+
+use std::collections::BTreeMap;
+
+use hafen_cib::Cib;
+use hafen_protocol::HostId;
+use hafen_protocol::client::FailedOperation;
+use hafen_protocol::handover::{BrokenMigration, Found, Step};
+use hafen_protocol::message::{Execute, Message, OperationResult};
+use hafen_scheduler::{ActionKind, Plan, schedule};
+
+use super::Node;
+use super::log::Cause;
+use crate::events;
+use crate::replica::{HostState, Progress};
+use crate::testing::Mistake;
+
+/// The pause before a step that gave no answer is ordered again, in milliseconds.
+const STEP_PAUSE_MS: u64 = 10_000;
+/// The pause before a failed migration to the same host is tried again, in milliseconds. It doubles with each failure.
+const RETRY_PAUSE_MS: u64 = 60_000;
+/// The longest such pause.
+const RETRY_PAUSE_MAXIMUM_MS: u64 = 300_000;
+/// Steps are numbered from here on, apart from the actions of plans.
+const FIRST_STEP_NUMBER: u64 = 1_000_000_000;
+
+/// When steps that gave no answer are ordered again, by source and resource, on the monotonic clock.
+pub(super) type Pauses = BTreeMap<(HostId, String), u64>;
+
+fn retry_pause_ms(broken: &BrokenMigration) -> u64 {
+    (RETRY_PAUSE_MS << broken.count.saturating_sub(1).min(8)).min(RETRY_PAUSE_MAXIMUM_MS)
+}
+
+fn target_name(broken: &BrokenMigration) -> &str {
+    broken.failure.order.meta.get("migrate_target").map_or("", String::as_str)
+}
+
+/// Where a plan migrates a resource to.
+fn planned_target<'p>(plan: &'p Plan, wanted: &str) -> Option<&'p str> {
+    let leaves = plan.actions.iter().find(|action| {
+        matches!(&action.kind, ActionKind::Resource { resource, task, .. } if task == "migrate_to" && resource.id == wanted)
+    })?;
+    leaves.attributes.iter().find(|(name, _)| *name == "CRM_meta_migrate_target").map(|(_, target)| target)
+}
+
+/// Sets a meta attribute of a resource to false, above whatever the configuration says.
+fn switch_off(cib: &mut Cib, resource: &str, name: &str) {
+    let Some(primitive) = cib.document().by_id(resource).map(|element| element.node()) else { return };
+    let (document, id) = (cib.document_mut(), format!("{resource}-after-failed-migration"));
+    let set = document.insert_element(primitive, 0, "meta_attributes");
+    document.set_attribute(set, "id", &id);
+    document.set_attribute(set, "score", "INFINITY");
+    document
+        .append_new(set, "nvpair")
+        .with("id", &format!("{id}-{name}"))
+        .with("name", name)
+        .with("value", "false");
+}
+
+impl Node {
+    /// Takes a result that belongs to a broken migration. False: it is for the history.
+    pub(super) fn handover_result_delivered(&mut self, position: u64, result: &OperationResult) -> bool {
+        let hurries = self.makes(Mistake::ResumeTooEarly) && result.rc == Found::Held as i32;
+        let wrong = hurries.then(|| OperationResult { rc: Found::Left as i32, ..result.clone() });
+        let Some(progress) = self.replica.handover_result(wrong.as_ref().unwrap_or(result)) else {
+            return false;
+        };
+        let order = &result.order;
+        self.local.mark_dirty();
+        let event = self.log_result(result, &self.replica.uname(order.host));
+        if order.task == "migrate_to" {
+            self.replica.migration_ended(order);
+            self.planner.operation_ended(result);
+        }
+        if progress != Progress::Open {
+            self.log_because(events::migration_settled(order, progress == Progress::Moved), vec![event]);
+        }
+        if progress == Progress::Moved && order.host == self.me().host {
+            self.forget_here(&order.resource, None);
+        }
+        let text = format!("the migration of {} failed", order.resource);
+        self.request_replan(position, Cause::of_event(text, event));
+        true
+    }
+
+    /// Whether a host is a member, and does nothing with a resource.
+    fn is_ready_for(&self, host: HostId, resource: &str) -> bool {
+        self.replica.hosts.get(&host).is_some_and(|record| {
+            let mut pending = record
+                .status
+                .resources
+                .get(resource)
+                .into_iter()
+                .flat_map(|history| history.pending.values());
+            record.state == HostState::Member && pending.all(|order| order.interval_ms > 0)
+        })
+    }
+
+    /// The step that can be ordered now, and its host. A host that does not answer is waited for until it is proven off.
+    fn step_due(&self, source: HostId, broken: &BrokenMigration) -> Option<(Step, HostId)> {
+        let order = &broken.failure.order;
+        let state = |host: HostId| self.replica.hosts.get(&host).map(|record| &record.state);
+        let target = self.replica.target_of(order);
+        let target = target.filter(|&host| !matches!(state(host), Some(HostState::Down { .. })));
+        let (step, host) = match (broken.next?, target) {
+            (_, None) => (Step::Resume, source),
+            (step, Some(target)) if step.is_on_target() => (step, target),
+            (step, Some(_)) => (step, source),
+        };
+        let is_ready = |host| self.is_ready_for(host, &order.resource);
+        // The source's copy is not given up for a target that has been lost since it answered.
+        let needs_target = step == Step::Release;
+        (is_ready(source) && is_ready(host) && (!needs_target || target.is_some_and(is_ready)))
+            .then_some((step, host))
+    }
+
+    /// Orders the next step of each broken migration. They do not wait for plans: a guest may be paused meanwhile.
+    pub(super) fn step_handovers(&mut self) {
+        // Without quorum the stops come first.
+        if self.membership.unheard_orders > 0 || !self.may_hand_over() {
+            return;
+        }
+        let now_ms = self.now.monotonic_ms;
+        let before = std::mem::take(&mut self.planner.handover_pauses);
+        let broken = self.replica.broken_migrations();
+        let due: Vec<_> = broken
+            .filter_map(|(source, broken)| Some((source, self.step_due(source, broken)?, broken.clone())))
+            .collect();
+        for (source, (step, host), broken) in due {
+            let order = broken.failure.order;
+            let key = (source, order.resource.clone());
+            let due_ms = before.get(&key).copied().unwrap_or(now_ms + STEP_PAUSE_MS);
+            if broken.trouble.is_some() && now_ms < due_ms {
+                self.planner.handover_pauses.insert(key, due_ms);
+                continue;
+            }
+            self.order_step(host, step.action(), order);
+        }
+        // The next plan may come late, and may want the guest elsewhere: it would then restart it.
+        if self.planner.driver.as_ref().is_none_or(|driver| driver.aborted().is_some()) {
+            for (target, order) in self.replica.handed_over() {
+                if [order.host, target].iter().all(|&host| self.is_ready_for(host, &order.resource)) {
+                    self.order_step(target, "migrate_from", order);
+                }
+            }
+        }
+    }
+
+    /// Orders an action outside of any plan, with the parameters of a migration.
+    fn order_step(&mut self, host: HostId, task: &str, migration: Execute) {
+        self.planner.step_number += 1;
+        let (number, transition) = (FIRST_STEP_NUMBER + self.planner.step_number, self.planner.transition);
+        let mut order = Execute {
+            host,
+            task: task.to_owned(),
+            timeout_ms: u64::from(Step::TIMEOUT_SECONDS) * 1000,
+            operation_key: format!("{}_{task}_0", migration.resource),
+            transition_key: format!("{number}:{transition}:0:{}", self.settings.transition_uuid),
+            ordered_at: self.now.epoch_seconds(),
+            ..migration
+        };
+        order.meta.retain(|name, _| name.starts_with("migrate_"));
+        order.meta.insert("timeout".to_owned(), order.timeout_ms.to_string());
+        self.multicast(&Message::Execute(Box::new(order)));
+    }
+
+    /// Whether a paused copy may be resumed: without quorum the guest may run in another part.
+    pub(super) fn may_hand_over(&self) -> bool {
+        self.quorate() || self.replica.properties().ignores_quorum()
+    }
+
+    /// How long a failed migration is not tried again, in milliseconds.
+    fn retry_in_ms(&self, broken: &BrokenMigration) -> u64 {
+        retry_pause_ms(broken).saturating_sub(self.now.wall_ms.abs_diff(broken.failure.ended_wall_ms))
+    }
+
+    /// Plans. Where the plan would repeat a migration that has just failed, the input is changed and planned again: the resource stays,
+    /// or is stopped and started where that is allowed. Any other reason to stop it counts as always.
+    pub(super) fn plan_around_failed_migrations(&self, cib: &mut Cib, now: u64) -> Plan {
+        let mut plan = schedule(cib, now);
+        let mut waiting: Vec<_> = self.replica.broken_migrations().collect();
+        let mut retry_seconds = None;
+        loop {
+            let (held, others): (Vec<_>, Vec<_>) = waiting.into_iter().partition(|(_, broken)| {
+                planned_target(&plan, &broken.failure.order.resource).is_some_and(|target| {
+                    broken.next.is_some() || target == target_name(broken) && self.retry_in_ms(broken) > 0
+                })
+            });
+            if held.is_empty() {
+                plan.recheck_after = plan.recheck_after.into_iter().chain(retry_seconds).min();
+                return plan;
+            }
+            for (source, broken) in held {
+                let order = &broken.failure.order;
+                let record = self.replica.hosts.get(&source);
+                let leaves = record.is_some_and(|record| record.status.attributes.contains_key("shutdown"));
+                let is_allowed = order.meta.get("on_fail").is_some_and(|on_fail| on_fail == "restart");
+                let is_stuck = broken.next.is_none() || broken.trouble.is_some();
+                let restarts = (leaves || is_allowed) && is_stuck;
+                switch_off(cib, &order.resource, if restarts { "allow-migrate" } else { "is-managed" });
+                let seconds = broken.next.is_none().then(|| self.retry_in_ms(broken).div_ceil(1000));
+                retry_seconds = seconds.into_iter().chain(retry_seconds).min();
+            }
+            plan = schedule(cib, now);
+            waiting = others;
+        }
+    }
+
+    /// The broken migrations as failed operations, each with what happens next.
+    pub(super) fn failed_migrations(&self) -> impl Iterator<Item = FailedOperation> {
+        self.replica.broken_migrations().map(|(source, broken)| {
+            let (failure, host, target) = (&broken.failure, self.replica.uname(source), target_name(broken));
+            let next = match (broken.next, &broken.trouble) {
+                (None, _) => format!(
+                    "The VM stays on {host}. A move to {target} that is still wanted is tried again after {} min",
+                    retry_pause_ms(broken) / 60_000
+                ),
+                (Some(step), Some(trouble)) => {
+                    format!("The VM may be paused: {} fails and is repeated ({trouble})", step.action())
+                }
+                (Some(_), None) => format!("The VM may be paused until {host} and {target} have answered or are fenced"),
+            };
+            let reason = failure.exit_reason.trim_end_matches('.');
+            FailedOperation {
+                resource: failure.order.resource.clone(),
+                host,
+                task: failure.order.task.clone(),
+                interval_ms: 0,
+                rc: failure.rc,
+                op_status: failure.op_status,
+                reason: if reason.is_empty() { next } else { format!("{reason}. {next}") },
+                output: failure.output.clone(),
+                at: failure.ended_wall_ms / 1000,
+                took_ms: failure.ended_wall_ms.saturating_sub(failure.started_wall_ms),
+            }
+        })
+    }
+}

@@ -1,0 +1,140 @@
+//! The record of broken migrations, and which step follows from what each end has found (`hafen_protocol::handover`).
+//!
+//! A failed `migrate_to` does not enter the history, where it would have the resource stopped on both hosts. To plans the resource still
+//! runs on its source. It enters the history as a success once the source's copy has [`Found::Left`].
+
+use hafen_protocol::HostId;
+use hafen_protocol::handover::{self, BrokenMigration, Found, Step};
+use hafen_protocol::message::{Execute, OperationResult};
+
+use super::Replica;
+use crate::history;
+
+/// What a result did to a migration.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Progress {
+    /// It is broken, and not settled yet.
+    Open,
+    /// The source keeps the guest.
+    Stayed,
+    /// The target owns the guest.
+    Moved,
+}
+
+/// What a step found; nothing where it does not know.
+pub(crate) fn found_by(result: &OperationResult) -> Option<Found> {
+    Found::of_status(result.rc).filter(|_| result.op_status == 0)
+}
+
+/// The next step, or the end. "Unknown" never leads past a step that destroys or resumes.
+fn after(step: Step, found: Option<Found>) -> Result<Step, Progress> {
+    match (step, found) {
+        (Step::Abort | Step::Release, Some(Found::Left)) => Err(Progress::Moved),
+        // A guest that ran on at its source has made the target's copy outdated.
+        (Step::Abort | Step::Release, Some(Found::Running | Found::Absent)) => Ok(Step::Discard),
+        (Step::Abort, Some(Found::Held) | None) => Ok(Step::Inspect),
+        (Step::Inspect, Some(Found::Held | Found::Running)) => Ok(Step::Release),
+        (Step::Inspect, _) => Ok(Step::Discard),
+        (Step::Discard, Some(Found::Absent | Found::Left)) => Ok(Step::Resume),
+        // Nothing is resumed beside it. The target is probed next, and a double run raises the alarm.
+        (Step::Discard, Some(Found::Running)) => Err(Progress::Stayed),
+        (Step::Release | Step::Discard | Step::Resume, Some(Found::Held) | None) => Ok(step),
+        (Step::Resume, Some(_)) => Err(Progress::Stayed),
+    }
+}
+
+impl Replica {
+    /// All broken migrations with their sources.
+    pub(crate) fn broken_migrations(&self) -> impl Iterator<Item = (HostId, &BrokenMigration)> {
+        let hosts = self.hosts.iter();
+        hosts.flat_map(|(&host, record)| record.status.broken_migrations.values().map(move |one| (host, one)))
+    }
+
+    /// The migrations whose guest has left its source and waits on its target, with nothing done to it since; and their targets.
+    pub(crate) fn handed_over(&self) -> Vec<(HostId, Execute)> {
+        let waits = |order: &Execute| {
+            let history_on = |host: &HostId| self.hosts.get(host)?.status.resources.get(&order.resource);
+            let records = history_on(&order.host).into_iter().flat_map(|history| history.operations.values());
+            let has_left = records.max_by_key(|record| record.call_id).is_some_and(|last| {
+                last.transition_key == order.transition_key && (last.rc, last.op_status) == (0, 0)
+            });
+            has_left && !self.hosts.keys().filter_map(history_on).any(history::may_be_active)
+        };
+        let arrivals = self
+            .hosts
+            .iter()
+            .flat_map(|(&host, record)| record.status.arriving.values().map(move |order| (host, order)));
+        arrivals
+            .filter(|(_, order)| {
+                handover::is_kept_by(order.provider.as_deref(), &order.agent) && waits(order)
+            })
+            .map(|(host, order)| (host, order.clone()))
+            .collect()
+    }
+
+    /// The source of the migration that an order belongs to, and its record.
+    fn broken_by(&mut self, order: &Execute) -> Option<(HostId, &mut BrokenMigration)> {
+        let source = self.host_by_name(order.meta.get("migrate_source")?)?;
+        Some((source, self.hosts.get_mut(&source)?.status.broken_migrations.get_mut(&order.resource)?))
+    }
+
+    /// That the source's copy is resumed is on record before it happens: no answer of the target counts afterwards.
+    pub(crate) fn handover_ordered(&mut self, order: &Execute) {
+        if Step::named(&order.task) == Some(Step::Resume)
+            && let Some((_, broken)) = self.broken_by(order)
+        {
+            broken.next = Some(Step::Resume);
+        }
+    }
+
+    /// Takes a result that belongs to a broken migration. Nothing: it is for the history.
+    pub(crate) fn handover_result(&mut self, result: &OperationResult) -> Option<Progress> {
+        let order = &result.order;
+        let is_kept = handover::is_kept_by(order.provider.as_deref(), &order.agent);
+        let has_failed = (result.rc, result.op_status) != (0, 0);
+        let breaks = is_kept && order.task == "migrate_to" && has_failed && self.runs_once(&order.resource);
+        let status = &mut self.hosts.get_mut(&order.host)?.status;
+        if let Some(step) = Step::named(&order.task) {
+            history::drop_pending(status, order);
+            return Some(self.step_ended(step, result).unwrap_or(Progress::Open));
+        }
+        if breaks {
+            history::record_stay(status, order);
+            let before = status.broken_migrations.get(&order.resource).map_or(0, |broken| broken.count);
+            let (failure, count) = (result.clone(), before.saturating_add(1));
+            let broken = BrokenMigration { failure, next: Some(Step::Abort), trouble: None, count };
+            status.broken_migrations.insert(order.resource.clone(), broken);
+            return Some(Progress::Open);
+        }
+        if matches!(order.task.as_str(), "stop" | "migrate_to") || found_by(result) == Some(Found::Absent) {
+            match &mut status.broken_migrations.get_mut(&order.resource)?.next {
+                None => drop(status.broken_migrations.remove(&order.resource)),
+                Some(Step::Resume) => {}
+                // From now on it may start anywhere, so the target's copy must never run.
+                next => *next = Some(Step::Discard),
+            }
+        }
+        None
+    }
+
+    fn step_ended(&mut self, step: Step, result: &OperationResult) -> Option<Progress> {
+        let (source, broken) =
+            self.broken_by(&result.order).filter(|(_, broken)| broken.next == Some(step))?;
+        let next = after(step, found_by(result));
+        broken.next = next.ok();
+        broken.trouble = (next == Ok(step)).then(|| result.exit_reason.clone());
+        let failure = broken.failure.clone();
+        if next == Err(Progress::Moved) {
+            self.migration_ended(&failure.order);
+            let record = self.hosts.get_mut(&source)?;
+            record.status.broken_migrations.remove(&failure.order.resource);
+            history::record_pending(&mut record.status, &failure.order);
+            let (exit_reason, ended_wall_ms) = (String::new(), result.ended_wall_ms);
+            let success = OperationResult { rc: 0, op_status: 0, exit_reason, ended_wall_ms, ..failure };
+            history::record_result(&mut record.status, &success, &record.uname, false);
+        } else if step == Step::Discard && next == Ok(Step::Resume) {
+            self.hosts.get_mut(&result.order.host)?.status.arriving.remove(&result.order.resource);
+        }
+        next.err()
+    }
+}

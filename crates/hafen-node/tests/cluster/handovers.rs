@@ -1,0 +1,142 @@
+//! Migrations of `ocf:hafen:libvirt` that break.
+
+use hafen_protocol::HostId;
+use hafen_protocol::client::{Edit, Request};
+use hafen_protocol::handover::Found;
+
+use crate::world::World;
+use crate::{MACHINES, running_on, settled};
+
+const UNKNOWN: i32 = 1;
+const HELD: i32 = Found::Held as i32;
+const LEFT: i32 = Found::Left as i32;
+const ROLLED_BACK: &str = "1 to, 1 abort, 2 discard, 1 resume";
+
+fn change(world: &mut World, edit: Edit) {
+    world.ask(
+        3,
+        Request::Change { edits: vec![edit], without_quorum: false, origin: "a test".into(), written: None },
+    );
+}
+
+fn prefer(world: &mut World, host: &str, score: &str) {
+    let xml = format!(r#"<rsc_location id="move" rsc="vm1" node="{host}" score="{score}"/>"#);
+    change(world, Edit::Put { section: "constraints".into(), xml });
+}
+
+/// vm1 runs on host1 and is to move to host2. That fails, and the steps give these answers.
+fn broken(operation: &str, answers: &[(u32, &str, i32)]) -> World {
+    let agent = format!(
+        r#"provider="hafen" type="libvirt"><meta_attributes id="m"><nvpair id="m1" name="allow-migrate" value="true"/>
+        <nvpair id="m2" name="is-managed" value="true"/></meta_attributes><operations>{operation}"#
+    );
+    let likes = r#"<constraints><rsc_location id="first" rsc="vm1" node="host1" score="100"/></constraints>"#;
+    let cib = MACHINES
+        .replace(r#"provider="test" type="vm"><operations>"#, &agent)
+        .replace("<constraints/>", likes);
+    let mut world = World::new(3, &cib);
+    world.until("all run", |world| settled(world, 1) && running_on(world, "vm1") == [1]);
+    for (host, step, rc) in [(1, "to", 1), (2, "discard", Found::Absent as i32)].iter().chain(answers) {
+        world.agents.fail(*host, "vm1", &format!("migrate_{step}"), *rc);
+    }
+    world.ran.clear();
+    prefer(&mut world, "host2", "INFINITY");
+    world
+}
+
+/// What was done to vm1 after so many more seconds.
+fn done_after(world: &mut World, seconds: u64) -> String {
+    world.pass(seconds * 1000);
+    let its = world.ran.drain(..).filter(|(_, task, resource)| resource == "vm1" && task != "monitor");
+    its.map(|(host, task, _)| format!("{host} {}", task.trim_start_matches("migrate_")))
+        .collect::<Vec<_>>()
+        .join(", ")
+}
+
+#[test]
+fn the_guest_stays_is_monitored_and_is_tried_again_after_growing_pauses() {
+    let mut world = broken("", &[]);
+    assert_eq!(done_after(&mut world, 50), ROLLED_BACK);
+    assert!(settled(&world, 3) && world.status(3).failures[0].contains("stays on host1"));
+    assert_eq!(world.agents.watched(1, "vm1"), [10_000]);
+    assert_eq!(done_after(&mut world, 120), ROLLED_BACK);
+    world.agents.work(1, "vm1", "migrate_to");
+    assert_eq!(done_after(&mut world, 30), "1 to, 2 from, 1 stop");
+    assert_eq!(world.status(3).failures, Vec::<String>::new());
+}
+
+#[test]
+fn another_target_and_a_failure_of_the_guest_do_not_wait() {
+    let mut world = broken("", &[]);
+    done_after(&mut world, 5);
+    world.agents.work(1, "vm1", "migrate_to");
+    prefer(&mut world, "host3", "INFINITY");
+    assert_eq!(done_after(&mut world, 5), "1 to, 3 from, 1 stop");
+
+    let mut world = broken("", &[]);
+    done_after(&mut world, 5);
+    world.monitor_finds(1, "vm1_monitor_10000", 7);
+    assert_eq!(done_after(&mut world, 5), "1 stop, 2 start");
+}
+
+#[test]
+fn it_is_stopped_and_started_only_where_that_is_allowed() {
+    let mut world = broken(r#"<op id="to" name="migrate_to" interval="0" on-fail="restart"/>"#, &[]);
+    assert_eq!(done_after(&mut world, 5), format!("{ROLLED_BACK}, 1 stop, 2 start"));
+
+    let mut world = broken("", &[]);
+    change(
+        &mut world,
+        Edit::NodeAttribute { node: "host1".into(), name: "standby".into(), value: Some("on".into()) },
+    );
+    assert_eq!(done_after(&mut world, 50), ROLLED_BACK);
+    assert_eq!(world.agents.watched(1, "vm1"), [10_000]);
+}
+
+#[test]
+fn a_complete_copy_is_resumed_after_the_source_has_destroyed_its_own() {
+    let mut world = broken("", &[(1, "abort", HELD), (2, "inspect", HELD), (1, "release", UNKNOWN)]);
+    assert_eq!(done_after(&mut world, 15), "1 to, 1 abort, 2 inspect, 1 release, 1 release");
+    // The record outlives the source's daemon, which also coordinates. Another wish restarts nothing.
+    world.kill_daemon(HostId(1));
+    world.start_daemon(HostId(1));
+    world.pass(2000);
+    prefer(&mut world, "host3", "INFINITY");
+    world.agents.fail(1, "vm1", "migrate_release", LEFT);
+    let done = done_after(&mut world, 15);
+    assert!(done.starts_with("1 release, 2 from, ") && !done.contains("start"), "{done}");
+    assert_eq!(running_on(&world, "vm1"), [3]);
+}
+
+#[test]
+fn no_answer_from_the_target_resumes_nothing_until_it_is_fenced() {
+    let mut world = broken("", &[(1, "abort", HELD), (2, "inspect", UNKNOWN), (2, "discard", UNKNOWN)]);
+    assert_eq!(done_after(&mut world, 15), "1 to, 1 abort, 2 inspect, 2 discard, 2 discard");
+    world.fencing_fails = true;
+    world.power_off(HostId(2));
+    assert_eq!(done_after(&mut world, 60), "");
+    assert!(world.status(3).failures[0].contains("may be paused"));
+    world.fencing_fails = false;
+    assert_eq!(done_after(&mut world, 60), "1 resume");
+}
+
+#[test]
+fn the_target_s_copy_is_never_resumed_without_the_word_of_the_source() {
+    let mut world = broken("", &[(1, "abort", UNKNOWN), (2, "inspect", HELD), (1, "release", UNKNOWN)]);
+    done_after(&mut world, 5);
+    world.power_off(HostId(1));
+    assert_eq!(done_after(&mut world, 60), "2 start");
+}
+
+#[test]
+fn what_may_have_arrived_and_was_deleted_since_is_stopped() {
+    let mut world = broken("", &[]);
+    world.agents.takes_ms = Some(10_000);
+    world.pass(1000);
+    for id in ["move", "first", "vm1"] {
+        change(&mut world, Edit::Delete { id: id.into(), missing_ok: true });
+    }
+    world.pass(1000);
+    world.power_off(HostId(1));
+    assert!(done_after(&mut world, 90).ends_with("2 stop"), "{}", world.story());
+}
