@@ -104,7 +104,7 @@ pub struct Agents {
 impl Agents {
     /// Draws what will become of an operation.
     pub fn begin(order: &Execute, conduct: &Conduct, dice: &mut Dice) -> Course {
-        let migration = order.task.starts_with("migrate");
+        let migration = matches!(order.task.as_str(), "migrate_to" | "migrate_from");
         let honest_ms = dice.within(if migration { MIGRATION_MS } else { OPERATION_MS });
         let ends_after_ms = honest_ms.min(order.timeout_ms.max(1));
         let holds_after_ms = Some(dice.within(bounds(0, ends_after_ms)));
@@ -139,12 +139,9 @@ impl Agents {
 
     /// The deed of an operation takes hold. `reachable` are the hosts that a migration from here can reach.
     pub fn hold(&mut self, order: &Execute, now_ms: u64, reachable: &BTreeMap<String, HostId>) {
-        let instance = Instance { since_ms: now_ms, hidden: false };
         let here = self.active.entry(order.host).or_default();
         match order.task.as_str() {
-            "start" => {
-                here.entry(order.resource.clone()).or_insert(instance).hidden = false;
-            }
+            "start" => self.run(order.host, &order.resource, now_ms),
             "stop" => {
                 here.remove(&order.resource);
             }
@@ -157,6 +154,12 @@ impl Agents {
             }
             _ => {}
         }
+    }
+
+    /// A resource begins to run.
+    pub fn run(&mut self, host: HostId, resource: &str, now_ms: u64) {
+        let instance = Instance { since_ms: now_ms, hidden: false };
+        self.active.entry(host).or_default().entry(resource.to_owned()).or_insert(instance).hidden = false;
     }
 
     /// An operation ends: its exit status and op-status. A lie hides the instance that it denies.

@@ -28,6 +28,19 @@ pub struct Configuration {
     pub movable: Vec<String>,
 }
 
+impl Configuration {
+    /// Makes all resources but clones guests of libvirt that migrate live.
+    pub fn use_libvirt(&mut self) {
+        for id in &self.exclusive {
+            let agent = format!(r#"id="{id}" class="ocf" provider="hafen" type="#);
+            self.xml = self.xml.replace(&format!(r#"{agent}"simulated""#), &format!(r#"{agent}"libvirt""#));
+            let meta = format!(r#"<meta_attributes id="{id}-meta">"#);
+            let pair = format!(r#"<nvpair id="{id}-meta-allow-migrate" name="allow-migrate" value="true"/>"#);
+            self.xml = self.xml.replace(&pair, "").replace(&meta, &format!("{meta}{pair}"));
+        }
+    }
+}
+
 /// The name of a host.
 pub fn uname(host: u32) -> String {
     format!("host{host}")

@@ -33,12 +33,14 @@ pub enum Mutant {
     ResultOvertakes,
     /// A human's word that a host is off counts, whatever the fence devices read.
     BelieveHumans,
+    /// A guest runs as soon as it has arrived, as without `VIR_MIGRATE_PAUSED`.
+    ResumeOnArrival,
     /// All nodes make a mistake of their own.
     Node(Mistake),
 }
 
 /// All mutants, with the names that the command line takes.
-pub const MUTANTS: [(&str, Mutant); 16] = [
+pub const MUTANTS: [(&str, Mutant); 18] = [
     ("skip-the-proof", Mutant::SkipTheProof),
     ("acknowledge-before-sync", Mutant::AcknowledgeBeforeSync),
     ("apply-out-of-order", Mutant::ApplyOutOfOrder),
@@ -51,6 +53,8 @@ pub const MUTANTS: [(&str, Mutant); 16] = [
     ("lose-results", Mutant::LoseResults),
     ("result-overtakes", Mutant::ResultOvertakes),
     ("believe-humans", Mutant::BelieveHumans),
+    ("resume-on-arrival", Mutant::ResumeOnArrival),
+    ("resume-too-early", Mutant::Node(Mistake::ResumeTooEarly)),
     ("fence-after-boot", Mutant::Node(Mistake::FenceAfterBoot)),
     ("acknowledge-alone", Mutant::Node(Mistake::AcknowledgeAlone)),
     ("wait-for-the-hanging", Mutant::Node(Mistake::WaitForTheHanging)),

@@ -6,7 +6,7 @@ use crate::configuration::fencing::Fencing;
 use crate::configuration::{self, Configuration};
 use crate::dice::{Bounds, Dice, bounds};
 use crate::fault::{self, Aim, Exposed, Fault, FaultKind, Kinds};
-use crate::seed::Seed;
+use crate::seed::{Kind, Seed};
 use crate::votequorum::QuorumSettings;
 
 /// How many hosts a cluster has.
@@ -81,7 +81,8 @@ pub struct Moment {
 impl Options {
     /// Draws the options of a seed.
     pub fn draw(seed: impl Into<Seed>) -> Options {
-        let Seed { storm, number: seed } = seed.into();
+        let name: Seed = seed.into();
+        let (storm, seed) = (name.is_storm(), name.number);
         let mut dice = Dice::new(seed, "options");
         let hosts = u32::try_from(dice.within(if storm { STORM_HOSTS } else { HOSTS })).unwrap_or(3);
         let fencing = dice.chance(880);
@@ -95,7 +96,11 @@ impl Options {
             how => how,
         };
         let at_most = hosts + JOINING_AT_MOST;
-        let configuration = configuration::draw(hosts, at_most, how, &mut Dice::new(seed, "configuration"));
+        let mut configuration =
+            configuration::draw(hosts, at_most, how, &mut Dice::new(seed, "configuration"));
+        if name.kind == Kind::Migration {
+            configuration.use_libvirt();
+        }
         let exposed =
             Exposed { fencing, device: fencing && how != Fencing::Watchdogs, quorum_device: quorum.device };
         let until_ms =
@@ -106,7 +111,7 @@ impl Options {
         faults.extend(fault::draw_maintenance(CALM_START_MS, until_ms, &mut Dice::new(seed, "maintenance")));
         faults.sort_by_key(|fault| fault.at_ms);
         Options {
-            seed: Seed { storm, number: seed },
+            seed: name,
             hosts,
             daemon_restart_timeout_ms,
             startup_wait_ms,
@@ -153,7 +158,7 @@ impl Options {
 
     /// How often a client changes something, in milliseconds.
     pub fn client_every_ms(&self) -> Bounds {
-        if self.seed.storm { STORM_CLIENT_EVERY_MS } else { CLIENT_EVERY_MS }
+        if self.seed.is_storm() { STORM_CLIENT_EVERY_MS } else { CLIENT_EVERY_MS }
     }
 
     /// The highest number that a host may have.

@@ -1,20 +1,44 @@
-//! The name of a run: `628`, or `storm-628`.
+//! The name of a run: `628`, `storm-628` or `migration-628`.
 
 use std::fmt;
 use std::str::FromStr;
 
-const STORM: &str = "storm-";
+/// The kinds of runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Kind {
+    /// All kinds of faults, spread over an hour.
+    Plain,
+    /// A few kinds of faults, again and again within minutes.
+    Storm,
+    /// A storm in which all resources migrate as guests of libvirt do, and half of the migrations break.
+    Migration,
+}
+
+impl Kind {
+    fn prefix(self) -> &'static str {
+        match self {
+            Kind::Plain => "",
+            Kind::Storm => "storm-",
+            Kind::Migration => "migration-",
+        }
+    }
+}
 
 /// What a run is drawn from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Seed {
-    /// A storm has a few kinds of faults, again and again within minutes. Other runs have all kinds, spread over an hour.
-    pub storm: bool,
+    /// The kind of run.
+    pub kind: Kind,
     /// What the dice begin with.
     pub number: u64,
 }
 
 impl Seed {
+    /// Whether its faults come close together.
+    pub fn is_storm(self) -> bool {
+        self.kind != Kind::Plain
+    }
+
     /// So many seeds of the same kind, from this one on.
     pub fn range(self, count: u64) -> impl Iterator<Item = Seed> {
         (self.number..self.number.saturating_add(count)).map(move |number| Seed { number, ..self })
@@ -23,13 +47,13 @@ impl Seed {
 
 impl From<u64> for Seed {
     fn from(number: u64) -> Seed {
-        Seed { storm: false, number }
+        Seed { kind: Kind::Plain, number }
     }
 }
 
 impl fmt::Display for Seed {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}{}", if self.storm { STORM } else { "" }, self.number)
+        write!(formatter, "{}{}", self.kind.prefix(), self.number)
     }
 }
 
@@ -37,9 +61,14 @@ impl FromStr for Seed {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Seed, String> {
-        let number = text.strip_prefix(STORM).unwrap_or(text).parse();
-        let number = number.map_err(|_| format!("'{text}' is no seed, such as 628 or {STORM}628"))?;
-        Ok(Seed { storm: text.starts_with(STORM), number })
+        let named = [Kind::Storm, Kind::Migration]
+            .into_iter()
+            .find_map(|kind| Some((kind, text.strip_prefix(kind.prefix())?)));
+        let (kind, number) = named.unwrap_or((Kind::Plain, text));
+        let number = number
+            .parse()
+            .map_err(|_| format!("'{text}' is no seed, such as 628, storm-628 or migration-628"))?;
+        Ok(Seed { kind, number })
     }
 }
 
@@ -49,7 +78,7 @@ mod tests {
 
     #[test]
     fn a_seed_reads_what_it_writes() {
-        for text in ["1", "storm-628"] {
+        for text in ["1", "storm-628", "migration-7"] {
             assert_eq!(text.parse::<Seed>().map(|seed| seed.to_string()), Ok(text.to_owned()));
         }
         for text in ["", "storm-", "storm", "-1", "1-storm"] {

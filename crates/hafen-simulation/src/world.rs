@@ -7,6 +7,7 @@ mod daemon;
 mod disk;
 mod faults;
 mod fencing;
+mod handover;
 mod hang;
 mod happening;
 mod hosts;
@@ -101,6 +102,7 @@ pub struct World {
     dice: Dice,
     disk_dice: Dice,
     agent_dice: Dice,
+    copies: handover::Copies,
     device_dice: Dice,
     operator_dice: Dice,
     /// Hosts that an operator keeps off, since the cluster goes on without them.
@@ -175,7 +177,7 @@ impl World {
             fencings: BTreeMap::new(),
             fencing_number: 0,
             shot: Vec::new(),
-            clients: Clients::new(Dice::new(seed, "clients"), options.overrides, options.seed.storm),
+            clients: Clients::new(Dice::new(seed, "clients"), options.overrides, options.seed.is_storm()),
             armed: BTreeSet::new(),
             active: BTreeMap::new(),
             struck: 0,
@@ -192,6 +194,7 @@ impl World {
             violation: None,
             dice: Dice::new(seed, "world"),
             disk_dice: Dice::new(seed, "disks"),
+            copies: handover::Copies::default(),
             agent_dice: Dice::new(seed, "agents"),
             device_dice: Dice::new(seed, "device"),
             operator_dice: Dice::new(seed, "operators"),
@@ -264,6 +267,7 @@ impl World {
             Happening::OperationHolds(host, boot, serial) => self.operation_holds(host, boot, serial),
             Happening::OperationEnds(host, boot, serial) => self.operation_ends(host, boot, serial),
             Happening::ResultArrives(to, result) => self.feed(to, Input::OperationEnded(result)),
+            Happening::JobEnds(host, resource, serial) => self.job_ends(host, &resource, serial),
             Happening::Recurs(host, boot, generation) => self.recurs(host, boot, generation),
             Happening::FencingBegins(number) => self.fencing_begins(number),
             Happening::DeviceHolds(request) => self.device_holds(&request),

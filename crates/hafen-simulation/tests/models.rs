@@ -126,7 +126,15 @@ fn honest_agents_say_what_is() {
 
 fn asked(id: &str, us: u64, known: &[&str], cause: Option<u64>, present: bool) -> Asked {
     let known = known.iter().map(|id| (*id).to_owned()).collect();
-    Asked { id: id.into(), us, known, cause: cause.map(|us| (us, "lost".to_owned())), present, unseen: false }
+    Asked {
+        id: id.into(),
+        us,
+        known,
+        cause: cause.map(|us| (us, "lost".to_owned())),
+        present,
+        unseen: false,
+        names_a_run: false,
+    }
 }
 
 #[test]
@@ -145,6 +153,8 @@ fn one_cause_allows_one_fencing() {
     );
     let unseen = Asked { unseen: true, ..asked("b", 20, &["a", "b"], Some(5), false) };
     assert_eq!(no_fencing_storm(&causes, host, &unseen), None, "who asks has only just come");
+    let merged = Asked { names_a_run: true, ..asked("b", 20, &["a", "b"], Some(5), false) };
+    assert_eq!(no_fencing_storm(&causes, host, &merged), None, "the first one covers no run");
     let unasked = asked("c", 30, &[], None, true);
     assert!(no_fencing_storm(&Causes::default(), host, &unasked).is_some(), "a member, and no cause at all");
 }

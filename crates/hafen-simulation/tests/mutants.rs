@@ -4,15 +4,18 @@ use hafen_node::testing::Mistake;
 use hafen_simulation::invariants::Invariant;
 use hafen_simulation::mutant::Mutant;
 use hafen_simulation::runner::{describe, run_seed};
+use hafen_simulation::seed::{Kind, Seed};
 
 /// Each mistake must be caught within so many seeds.
 const SEEDS: u64 = 500;
 
 /// Plays seeds until one breaks a promise, which must be one of those that the mistake is against. `likely` is a seed that
 /// did, and is played first.
-fn is_caught(mutant: Mutant, by: &[Invariant], likely: u64) {
+fn is_caught(mutant: Mutant, by: &[Invariant], likely: impl Into<Seed>) {
+    let Seed { kind, number: likely } = likely.into();
     assert!(likely <= SEEDS);
     for seed in std::iter::once(likely).chain((1..=SEEDS).filter(|&seed| seed != likely)) {
+        let seed = Seed { kind, number: seed };
         let report = run_seed(seed, Some(mutant), false);
         if let Some(violation) = &report.violation {
             assert!(by.contains(&violation.invariant), "{}", describe(&report, Some(mutant), 60));
@@ -20,6 +23,13 @@ fn is_caught(mutant: Mutant, by: &[Invariant], likely: u64) {
         }
     }
     panic!("{mutant} was not caught in {SEEDS} seeds");
+}
+
+#[test]
+fn resuming_a_migrated_guest_too_early_is_caught_by_at_most_one_active() {
+    for mutant in [Mutant::ResumeOnArrival, Mutant::Node(Mistake::ResumeTooEarly)] {
+        is_caught(mutant, &[Invariant::AtMostOneActive], Seed { kind: Kind::Migration, number: 1 });
+    }
 }
 
 #[test]

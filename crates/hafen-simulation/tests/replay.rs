@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use hafen_simulation::options::{FAULTS_UNTIL_MS, Options};
 use hafen_simulation::runner::{describe, replay_command, run_seed};
-use hafen_simulation::seed::Seed;
+use hafen_simulation::seed::{Kind, Seed};
 
 #[test]
 fn the_same_seed_is_the_same_run() {
@@ -36,7 +36,7 @@ fn a_seed_is_at_least_an_hour_and_twenty_faults() {
 
 #[test]
 fn a_storm_is_as_many_faults_of_a_few_kinds_within_minutes() {
-    for seed in (Seed { storm: true, number: 1 }).range(200) {
+    for seed in (Seed { kind: Kind::Storm, number: 1 }).range(200) {
         let options = Options::draw(seed);
         let kinds: BTreeSet<_> = options.faults.iter().map(|fault| fault.kind).collect();
         assert!(options.faults.len() >= 20 && kinds.len() <= 9, "{seed} has {kinds:?}");

@@ -31,7 +31,8 @@ struct Arguments {
     /// How many seeds to play.
     #[arg(long, default_value_t = 500)]
     seeds: u64,
-    /// The first seed: a number, or storm-NUMBER for storms (a few kinds of faults, again and again within minutes).
+    /// The first seed: a number, or storm-NUMBER for storms (a few kinds of faults, again and again within minutes), or
+    /// migration-NUMBER for storms with broken live migrations.
     #[arg(long, default_value = "1")]
     first: Seed,
     /// Threads; as many as there are cores when not given.
@@ -112,7 +113,7 @@ fn main() -> ExitCode {
     }
     print_summary(&summary, began);
     let judged =
-        summary.runs >= runner::REACHED_SEEDS && arguments.mutant.is_none() && !arguments.first.storm;
+        summary.runs >= runner::REACHED_SEEDS && arguments.mutant.is_none() && !arguments.first.is_storm();
     let seldom = if judged { summary.too_seldom() } else { Vec::new() };
     for (situation, count) in &seldom {
         println!("reached too seldom ({count} times in {} seeds): {situation}", summary.runs);

@@ -5,7 +5,8 @@
 //! fence it too. A second fencing without a new cause counts when somebody in the asking member's view knew of the first
 //! one's success; where nobody there did (the fencer was lost with the answer, or hangs and the others went on without it) it
 //! is a new attempt, not a storm. Neither is it one where the asking member has not seen the host since its own daemon
-//! started: what others know to be off may have come back in a part that is gone again.
+//! started: what others know to be off may have come back in a part that is gone again. Nor where the first one began without
+//! knowing any run of the host's daemon, and a merge has told of one since: nobody can know whether it began before the power was cut.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,6 +27,8 @@ pub struct Asked {
     pub present: bool,
     /// Whether the asking member has not seen the target since its daemon started.
     pub unseen: bool,
+    /// Whether it names a run of the target's daemon.
+    pub names_a_run: bool,
 }
 
 /// Causes and successes, by host.
@@ -62,7 +65,8 @@ impl Causes {
 
 /// Looks at a request that the device carries out with success: what is wrong, if it had no cause of its own.
 pub fn no_fencing_storm(causes: &Causes, host: HostId, asked: &Asked) -> Option<String> {
-    let known = |before: &&Asked| !asked.unseen && before.us <= asked.us && asked.known.contains(&before.id);
+    let covers = |before: &Asked| !asked.unseen && (before.names_a_run || !asked.names_a_run);
+    let known = |before: &&Asked| covers(before) && before.us <= asked.us && asked.known.contains(&before.id);
     let before = causes.successes.get(&host).and_then(|all| all.iter().rev().find(known));
     match (before, &asked.cause) {
         (Some(before), Some((cause_us, cause))) if *cause_us <= before.us => Some(format!(

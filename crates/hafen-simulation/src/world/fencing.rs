@@ -127,6 +127,7 @@ impl World {
             known: known.collect(),
             cause: self.causes.last(start.target),
             present: view.as_ref().is_some_and(|view| view.members.contains_key(&start.target)),
+            names_a_run: start.target_incarnation.is_some(),
             unseen: asking.is_some_and(|daemon| {
                 let record = daemon.node.replica().hosts.get(&start.target);
                 record.is_some_and(|record| record.state == HostState::Unseen)

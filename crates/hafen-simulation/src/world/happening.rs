@@ -32,6 +32,8 @@ pub(crate) enum Happening {
     OperationEnds(HostId, u64, u64),
     /// A result that was held back reaches its daemon (a mutant).
     ResultArrives(MemberId, Box<OperationResult>),
+    /// A migration job that has outlived its agent ends.
+    JobEnds(HostId, String, u64),
     /// A recurring operation is due again.
     Recurs(HostId, u64, u64),
     /// The delay before a fencing is over.

@@ -7,6 +7,7 @@ use hafen_node::Input;
 use hafen_protocol::message::{Execute, OperationResult};
 use hafen_protocol::{HostId, MemberId};
 
+use super::handover::is_for_guest;
 use super::{Happening, World};
 use crate::agents::{Agents, migration_target};
 use crate::executor::Next;
@@ -45,8 +46,12 @@ impl World {
 
     fn operation_begins(&mut self, id: HostId, order: Arc<Execute>) {
         let now_ms = self.now_ms();
+        let Some(conduct) = self.hosts.get(&id).map(|host| host.conduct) else { return };
+        let course = match is_for_guest(&order) {
+            true => self.guest_course(&order, conduct),
+            false => Agents::begin(&order, &conduct, &mut self.agent_dice),
+        };
         let Some(host) = self.hosts.get_mut(&id) else { return };
-        let course = Agents::begin(&order, &host.conduct, &mut self.agent_dice);
         let boot = host.boot;
         if order.interval_ms == 0 {
             let text = format!("runs {} {}", order.operation_key, order.transition_key);
@@ -62,34 +67,39 @@ impl World {
     /// What an operation does takes hold.
     pub(super) fn operation_holds(&mut self, id: HostId, boot: u64, serial: u64) {
         let Some(host) = self.hosts.get(&id).filter(|host| host.powered && host.boot == boot) else { return };
-        let Some(order) = host.executor.flight(serial).map(|flight| Arc::clone(&flight.order)) else {
-            return;
-        };
+        let Some(flight) = host.executor.flight(serial) else { return };
+        let (order, answer) = (Arc::clone(&flight.order), flight.course.answer);
         if order.task == "monitor" {
             // It changes nothing.
             return;
         }
-        let reachable = self.reachable(id);
-        let now_ms = self.now_ms();
-        self.agents.hold(&order, now_ms, &reachable);
+        match is_for_guest(&order) {
+            true => self.guest_holds(&order, answer),
+            false => self.agents.hold(&order, self.now_ms(), &self.reachable(id)),
+        }
         if self.story.is_told() && order.interval_ms == 0 {
             let hosts = story::names(self.agents.active(&order.resource));
             let now = if hosts.is_empty() { "runs nowhere".to_owned() } else { format!("runs on {hosts}") };
             self.tell_about(&order.resource, format_args!("{} {now}", order.resource));
         }
-        if self.agents.active(&order.resource).len() > 1 {
-            self.ran_twice.insert(order.resource.clone());
+        self.check_active(&order.resource);
+    }
+
+    /// Something may have begun to run.
+    pub(super) fn check_active(&mut self, resource: &str) {
+        if self.agents.active(resource).len() > 1 {
+            self.ran_twice.insert(resource.to_owned());
         }
         if self.options.configuration.fencing {
             let exclusive = &self.options.configuration.exclusive;
-            if let Some(text) = at_most_one_active(&self.agents, exclusive, &order.resource) {
-                self.violate(self.blame(&order.resource), text);
+            if let Some(text) = at_most_one_active(&self.agents, exclusive, resource) {
+                self.violate(self.blame(resource), text);
             }
         }
     }
 
     /// Hosts that have booted and that the network reaches from a host, by name.
-    fn reachable(&self, from: HostId) -> BTreeMap<String, HostId> {
+    pub(super) fn reachable(&self, from: HostId) -> BTreeMap<String, HostId> {
         let cuts = self.sequencer.cuts();
         let reaches = |to: HostId| !cuts.contains(&(from.min(to), from.max(to)));
         let hosts = self.hosts.values().filter(|host| host.booted && host.id != from && reaches(host.id));
@@ -107,7 +117,11 @@ impl World {
             return;
         }
         let Some(flight) = host.executor.flight(serial).cloned() else { return };
-        let statuses = self.agents.end(&flight.order, &flight.course);
+        let statuses = match is_for_guest(&flight.order) {
+            true => self.guest_answers(&flight.order, &flight.course),
+            false => self.agents.end(&flight.order, &flight.course),
+        };
+        let Some(host) = self.hosts.get_mut(&id) else { return };
         let began = wall.saturating_sub(self.now_us / 1_000 - flight.began_ms);
         let (result, next) = host.executor.ended(serial, statuses, (began, wall));
         self.executor_next(id, next);

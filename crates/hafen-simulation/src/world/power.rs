@@ -82,6 +82,7 @@ impl World {
             host.executor = Executor::default();
         }
         self.agents.power_lost(id);
+        self.copies.power_lost(id);
         self.corosync_ends(id);
         true
     }

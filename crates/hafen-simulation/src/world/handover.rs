@@ -1,0 +1,231 @@
+//! Guests of libvirt: a migration pauses the source's copy, completes the target's, and removes the source's, and can break at each point.
+//!
+//! The agent's part is that of `hafen_protocol::handover`. This agent fails and hangs, and does not lie.
+
+use std::collections::BTreeMap;
+
+use hafen_protocol::HostId;
+use hafen_protocol::handover::{self, Found, Step};
+use hafen_protocol::message::Execute;
+
+use super::{Happening, World};
+use crate::agents::{Agents, Answer, Conduct, Course, RC_ERROR, RC_OK, STATUS_DONE, migration_target};
+use crate::dice::{Bounds, bounds};
+use crate::invariants::Invariant;
+use crate::mutant::Mutant;
+
+/// How many of a thousand migrations break while there are faults.
+const BREAKS: u64 = 500;
+/// How many of a thousand steps give no answer then.
+const UNKNOWN: u64 = 150;
+/// How long a job outlives its agent, in milliseconds.
+const JOB_MS: Bounds = bounds(0, 30_000);
+
+/// What a host has of a guest that does not run there.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Remains {
+    /// The source's copy, paused.
+    Outgoing,
+    /// The target's copy, complete and paused.
+    Arrived,
+    /// The log entry that it has migrated.
+    Left,
+}
+
+/// What libvirt on a source goes on with by itself.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Job {
+    /// The transfer to that host.
+    Transfers(String),
+    /// It waits for a target that hangs, and then resumes the guest.
+    GivesUp,
+}
+
+/// How a migration breaks that has begun.
+#[derive(Clone, Copy)]
+enum Break {
+    AgentDiesEarly,
+    AgentDiesLate,
+    TargetHangs,
+    SourceDaemonDies,
+}
+
+type Place = (HostId, String);
+
+/// All that migrations have left behind.
+#[derive(Debug, Default)]
+pub(super) struct Copies {
+    /// With whether the guest has run since.
+    remains: BTreeMap<Place, (Remains, bool)>,
+    jobs: BTreeMap<Place, (u64, Job)>,
+    jobs_begun: u64,
+}
+
+impl Copies {
+    pub(super) fn power_lost(&mut self, host: HostId) {
+        self.remains.retain(|(on, _), _| *on != host);
+        self.jobs.retain(|(on, _), _| *on != host);
+    }
+
+    fn at(&self, place: &Place) -> Option<Remains> {
+        self.remains.get(place).map(|(remains, _)| *remains)
+    }
+
+    /// A copy that is still paused.
+    pub(super) fn paused(&self) -> Option<String> {
+        let ((host, resource), _) =
+            self.remains.iter().find(|(_, (remains, _))| *remains != Remains::Left)?;
+        Some(format!("a copy of {resource} is still paused on host{host}"))
+    }
+}
+
+/// Whether an order is for a guest of libvirt.
+pub(super) fn is_for_guest(order: &Execute) -> bool {
+    handover::is_kept_by(order.provider.as_deref(), &order.agent)
+}
+
+impl World {
+    /// Draws what will become of an operation.
+    pub(super) fn guest_course(&mut self, order: &Execute, conduct: Conduct) -> Course {
+        let honest = Conduct { start_lies: 0, stop_lies: 0, monitor_lies: 0, ..conduct };
+        let course = Agents::begin(order, &honest, &mut self.agent_dice);
+        let is_step = Step::named(&order.task).is_some();
+        let chance = if order.task == "migrate_to" {
+            BREAKS
+        } else if is_step {
+            UNKNOWN
+        } else {
+            0
+        };
+        if self.now_ms() >= self.options.faults_until_ms || !self.agent_dice.chance(chance) {
+            return course;
+        }
+        let holds_after_ms = course.holds_after_ms.filter(|_| self.agent_dice.chance(700));
+        Course { holds_after_ms, answer: Answer::Error, ..course }
+    }
+
+    /// What an operation does takes hold.
+    pub(super) fn guest_holds(&mut self, order: &Execute, answer: Answer) {
+        let here = (order.host, order.resource.clone());
+        let step = Step::named(&order.task);
+        if step.is_some_and(|step| !step.is_on_target())
+            && let Some((_, Job::GivesUp)) = self.copies.jobs.remove(&here)
+        {
+            self.run_guest(&here);
+        }
+        match (order.task.as_str(), step, self.copies.at(&here)) {
+            ("start" | "stop", ..) => {
+                self.copies.jobs.remove(&here);
+                self.copies.remains.remove(&here);
+                self.agents.die(order.host, &order.resource);
+                if order.task == "start" {
+                    self.run_guest(&here);
+                }
+            }
+            ("migrate_to", ..) => {
+                self.guest_leaves(here, migration_target(order).unwrap_or_default(), answer)
+            }
+            ("migrate_from", _, Some(Remains::Arrived)) => {
+                let is_source =
+                    |place: &&Place| place.1 == here.1 && self.copies.at(place) == Some(Remains::Outgoing);
+                if let Some((source, resource)) = self.copies.remains.keys().find(is_source).cloned() {
+                    self.endangered(format!(
+                        "{resource} is resumed before its copy on host{source} is destroyed"
+                    ));
+                }
+                self.run_guest(&here);
+            }
+            (_, Some(Step::Resume), Some(Remains::Outgoing)) => self.run_guest(&here),
+            (_, Some(Step::Release), Some(Remains::Outgoing)) => self.guest_has_left(here),
+            (_, Some(Step::Discard), Some(Remains::Arrived)) => drop(self.copies.remains.remove(&here)),
+            _ => {}
+        }
+    }
+
+    fn guest_leaves(&mut self, here: Place, target: &str, answer: Answer) {
+        let ways = [Break::AgentDiesLate, Break::AgentDiesEarly, Break::TargetHangs, Break::SourceDaemonDies];
+        let way = if answer == Answer::Truth { None } else { self.agent_dice.pick(&ways).copied() };
+        let job = match way {
+            Some(Break::AgentDiesEarly) => Job::Transfers(target.to_owned()),
+            _ if !self.hand_over(&here, target) => return,
+            Some(Break::TargetHangs) => Job::GivesUp,
+            Some(Break::SourceDaemonDies) => return,
+            _ => return self.guest_has_left(here),
+        };
+        self.copies.jobs_begun += 1;
+        let (serial, ms) = (self.copies.jobs_begun, self.agent_dice.within(JOB_MS));
+        self.after_ms(ms, Happening::JobEnds(here.0, here.1.clone(), serial));
+        self.copies.jobs.insert(here, (serial, job));
+    }
+
+    /// The guest is paused at its source and complete at its target, if the transfer can be made.
+    fn hand_over(&mut self, here: &Place, target: &str) -> bool {
+        let Some(&target) = self.reachable(here.0).get(target) else { return false };
+        let there = (target, here.1.clone());
+        let is_free = matches!(self.copies.at(&there), None | Some(Remains::Left))
+            && !self.agents.is_active(target, &here.1);
+        if !is_free || !self.agents.die(here.0, &here.1) {
+            return false;
+        }
+        self.note(Some(here.0), format_args!("{} is paused here and on host{target}", here.1));
+        self.copies.remains.insert(here.clone(), (Remains::Outgoing, false));
+        self.copies.remains.insert(there.clone(), (Remains::Arrived, false));
+        if self.mutant == Some(Mutant::ResumeOnArrival) {
+            self.run_guest(&there);
+        }
+        true
+    }
+
+    fn guest_has_left(&mut self, here: Place) {
+        self.copies.remains.insert(here, (Remains::Left, false));
+    }
+
+    /// The guest boots or is resumed. All other copies of its memory no longer fit its disk.
+    fn run_guest(&mut self, here: &Place) {
+        let (host, resource) = here;
+        self.agents.run(*host, resource, self.now_ms());
+        self.check_active(resource);
+        if let Some((Remains::Outgoing | Remains::Arrived, true)) = self.copies.remains.remove(here) {
+            self.endangered(format!("{resource} is resumed on host{host} from an outdated copy"));
+        }
+        for (_, (_, is_outdated)) in
+            self.copies.remains.iter_mut().filter(|((_, other), _)| other == resource)
+        {
+            *is_outdated = true;
+        }
+    }
+
+    fn endangered(&mut self, text: String) {
+        if self.options.configuration.fencing {
+            self.violate(Invariant::AtMostOneActive, text);
+        }
+    }
+
+    pub(super) fn job_ends(&mut self, host: HostId, resource: &str, serial: u64) {
+        let here = (host, resource.to_owned());
+        if self.copies.jobs.get(&here).is_none_or(|(running, _)| *running != serial) {
+            return;
+        }
+        match self.copies.jobs.remove(&here) {
+            Some((_, Job::GivesUp)) => self.run_guest(&here),
+            Some((_, Job::Transfers(target))) if self.hand_over(&here, &target) => self.guest_has_left(here),
+            _ => {}
+        }
+    }
+
+    /// An operation ends: its exit status and op-status.
+    pub(super) fn guest_answers(&mut self, order: &Execute, course: &Course) -> (i32, i32) {
+        let remains = self.copies.at(&(order.host, order.resource.clone()));
+        let rc = match (order.task.as_str(), remains) {
+            _ if course.answer != Answer::Truth => return self.agents.end(order, course),
+            ("migrate_to", Some(Remains::Left)) | ("monitor", Some(Remains::Outgoing)) => RC_OK,
+            ("migrate_to", _) | ("monitor", Some(Remains::Arrived)) => RC_ERROR,
+            (task, _) if Step::named(task).is_none() => return self.agents.end(order, course),
+            (_, Some(Remains::Left)) => Found::Left as i32,
+            (_, Some(_)) => Found::Held as i32,
+            _ if self.agents.is_active(order.host, &order.resource) => Found::Running as i32,
+            _ => Found::Absent as i32,
+        };
+        (rc, STATUS_DONE)
+    }
+}
