@@ -13,10 +13,12 @@ pub mod deadline;
 pub mod description;
 pub mod fence_lab;
 mod json_lines;
+mod libvirt;
 pub mod operation;
 mod outcome;
 pub mod ping;
 pub mod power_wire;
+mod program;
 pub mod qemu;
 pub mod qmp;
 pub mod systemd;
@@ -30,14 +32,16 @@ pub use outcome::{AgentError, OcfCode};
 /// Before the name of a parameter in the environment.
 pub(crate) const PARAMETER: &str = "OCF_RESKEY_";
 /// The agents by name, as `hafen ocf NAME ACTION` takes them.
-pub const AGENTS: [&str; 6] = ["qemu", "qemu-receiver", "ping", "fence_hafen_lab", "kvm-works", "systemd"];
+pub const AGENTS: [&str; 7] =
+    ["libvirt", "qemu", "qemu-receiver", "ping", "fence_hafen_lab", "kvm-works", "systemd"];
 
 /// Those that resources can have, as `ocf:hafen:NAME`.
-pub const RESOURCE_AGENTS: [&str; 2] = ["ping", "qemu"];
+pub const RESOURCE_AGENTS: [&str; 3] = ["libvirt", "ping", "qemu"];
 
 /// What one of [`RESOURCE_AGENTS`] says of itself.
 pub fn metadata(name: &str) -> Option<String> {
     match name {
+        "libvirt" => Some(libvirt::parameters::metadata()),
         "ping" => Some(ping::metadata::XML.to_owned()),
         "qemu" => Some(qemu::metadata::to_xml()),
         _ => None,
@@ -51,6 +55,7 @@ pub fn fault(name: &str, parameters: &BTreeMap<&str, &str>) -> Option<String> {
         None => (variable == "OCF_RESOURCE_INSTANCE").then(|| "resource".to_owned()),
     };
     let read = match name {
+        "libvirt" => libvirt::parameters::Parameters::from_variables(variable).1,
         "ping" => ping::parameters::Parameters::from_variables(variable).map(drop),
         "qemu" => qemu::parameters::Parameters::from_variables(variable).map(drop),
         _ => Ok(()),
@@ -76,6 +81,7 @@ pub fn agent_of(program: &Path) -> Option<&str> {
 /// `systemd` an action on the unit that `OCF_RESOURCE_TYPE` names, or `list`.
 pub fn main(name: &str, action: &str) -> i32 {
     match name {
+        "libvirt" => libvirt::main(action),
         "qemu" => qemu::main(action),
         "qemu-receiver" => qemu::receiver::main(Path::new(action)),
         "ping" => ping::main(action),

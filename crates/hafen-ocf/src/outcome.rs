@@ -21,6 +21,8 @@ pub enum OcfCode {
     Configured = 6,
     /// Cleanly stopped.
     NotRunning = 7,
+    /// Running, with a problem that is shown and leads to no recovery.
+    Degraded = 190,
 }
 
 impl OcfCode {

@@ -1,0 +1,204 @@
+//! The calls of libvirt that the agent needs.
+
+use std::path::Path;
+use std::time::Duration;
+
+use super::identity::{Identity, Uuid};
+use super::wire::{Arguments, CallError, Reply, Wire};
+use crate::deadline::Deadline;
+
+const SOCKET: &str = "/run/libvirt/libvirt-sock";
+/// The XML namespace of the agent's element in a domain's metadata.
+pub(super) const NAMESPACE: &str = "urn:hafen:migration:1";
+
+const OPEN: u32 = 1;
+const CLOSE: u32 = 2;
+const CREATE_XML: u32 = 10;
+const DESTROY: u32 = 12;
+const GET_AUTOSTART: u32 = 15;
+const LOOKUP_BY_NAME: u32 = 23;
+const LOOKUP_BY_UUID: u32 = 24;
+const RESUME: u32 = 28;
+const SET_AUTOSTART: u32 = 29;
+const SHUTDOWN: u32 = 33;
+const AUTH_LIST: u32 = 66;
+const AUTH_POLKIT: u32 = 70;
+const GET_JOB_INFO: u32 = 163;
+const ABORT_JOB: u32 = 164;
+const SET_MAX_DOWNTIME: u32 = 166;
+const GET_STATE: u32 = 212;
+const SET_METADATA: u32 = 264;
+const GET_METADATA: u32 = 265;
+const MIGRATE_PERFORM3_PARAMS: u32 = 305;
+
+const ERROR_NO_DOMAIN: u32 = 42;
+const ERROR_NOT_RUNNING: u32 = 55;
+const ERROR_NO_METADATA: u32 = 80;
+pub(super) const ERROR_MIGRATE_UNSAFE: u32 = 81;
+
+const POLKIT: u32 = 2;
+const START_PAUSED: u32 = 1;
+const METADATA_ELEMENT: u32 = 2;
+const AFFECT_LIVE: u32 = 1;
+const PARAMETER_UNSIGNED_LONG: u32 = 4;
+const PARAMETER_STRING: u32 = 7;
+
+/// Live, peer to peer, and paused on the target: libvirt by itself could run the guest on both hosts.
+const MIGRATE_ALWAYS: u32 = 1 | 2 | 32;
+pub(super) const MIGRATE_TUNNELLED: u32 = 4;
+pub(super) const MIGRATE_UNSAFE: u32 = 512;
+pub(super) const MIGRATE_ABORT_ON_ERROR: u32 = 4096;
+pub(super) const MIGRATE_AUTO_CONVERGE: u32 = 8192;
+pub(super) const MIGRATE_TLS: u32 = 65536;
+
+/// A domain that libvirt knows.
+#[derive(Debug, Clone)]
+pub(super) struct Domain {
+    pub(super) name: String,
+    pub(super) uuid: Uuid,
+    id: u32,
+}
+
+impl Domain {
+    fn read(mut reply: Reply) -> Result<Self, CallError> {
+        Ok(Self { name: reply.text()?, uuid: Uuid(reply.array()?), id: reply.number()? })
+    }
+
+    fn arguments(&self) -> Arguments {
+        Arguments::default().text(&self.name).raw(&self.uuid.0).number(self.id)
+    }
+}
+
+/// Where and how a domain migrates.
+#[derive(Debug, Default)]
+pub(super) struct Route {
+    /// The target's libvirtd.
+    pub(super) uri: String,
+    pub(super) parameters: Vec<(&'static str, String)>,
+    /// In MiB a second.
+    pub(super) speed: Option<u64>,
+    pub(super) flags: u32,
+}
+
+/// The result, or nothing where libvirt answers with one of these errors.
+fn unless<T>(result: Result<T, CallError>, codes: &[u32]) -> Result<Option<T>, CallError> {
+    match result {
+        Err(CallError::Refused { code, .. }) if codes.contains(&code) => Ok(None),
+        other => other.map(Some),
+    }
+}
+
+pub(super) struct Client(Wire);
+
+impl Client {
+    pub(super) fn open(uri: &str, deadline: Deadline) -> Result<Self, CallError> {
+        let mut wire = Wire::new(crate::qmp::connect(Path::new(SOCKET), deadline)?, deadline);
+        let mut methods = wire.call(AUTH_LIST, Arguments::default())?;
+        if methods.number()? > 0 && methods.number()? == POLKIT {
+            wire.call(AUTH_POLKIT, Arguments::default())?;
+        }
+        wire.call(OPEN, Arguments::default().optional(Some(uri)).number(0))?;
+        Ok(Self(wire))
+    }
+
+    /// Calls may take until then.
+    pub(super) fn until(&mut self, deadline: Deadline) -> &mut Self {
+        self.0.deadline = deadline;
+        self
+    }
+
+    pub(super) fn find(&mut self, identity: &Identity) -> Result<Option<Domain>, CallError> {
+        let by_uuid = identity.uuid.map(|uuid| (LOOKUP_BY_UUID, Arguments::default().raw(&uuid.0)));
+        let by_name = (LOOKUP_BY_NAME, Arguments::default().text(&identity.name));
+        for (procedure, arguments) in by_uuid.into_iter().chain([by_name]) {
+            if let Some(reply) = unless(self.0.call(procedure, arguments), &[ERROR_NO_DOMAIN])? {
+                return Domain::read(reply).map(Some);
+            }
+        }
+        Ok(None)
+    }
+
+    /// libvirt's numbers for the state and its reason; nothing if the domain is gone.
+    pub(super) fn state(&mut self, domain: &Domain) -> Result<Option<(u32, u32)>, CallError> {
+        let reply = unless(self.0.call(GET_STATE, domain.arguments().number(0)), &[ERROR_NO_DOMAIN])?;
+        reply.map(|mut reply| Ok((reply.number()?, reply.number()?))).transpose()
+    }
+
+    pub(super) fn create_paused(&mut self, xml: &str) -> Result<Domain, CallError> {
+        Domain::read(self.0.call(CREATE_XML, Arguments::default().text(xml).number(START_PAUSED))?)
+    }
+
+    pub(super) fn resume(&mut self, domain: &Domain) -> Result<(), CallError> {
+        self.0.call(RESUME, domain.arguments()).map(drop)
+    }
+
+    pub(super) fn shut_down(&mut self, domain: &Domain) -> Result<(), CallError> {
+        self.0.call(SHUTDOWN, domain.arguments()).map(drop)
+    }
+
+    pub(super) fn destroy(&mut self, domain: &Domain) -> Result<(), CallError> {
+        self.0.call(DESTROY, domain.arguments()).map(drop)
+    }
+
+    pub(super) fn disable_autostart(&mut self, domain: &Domain) -> Result<(), CallError> {
+        if self.0.call(GET_AUTOSTART, domain.arguments())?.number()? != 0 {
+            self.0.call(SET_AUTOSTART, domain.arguments().number(0))?;
+        }
+        Ok(())
+    }
+
+    /// How many bytes the domain's job has processed, if it has one.
+    pub(super) fn job(&mut self, domain: &Domain) -> Result<Option<u64>, CallError> {
+        let reply = self.0.call(GET_JOB_INFO, domain.arguments());
+        let Some(mut reply) = unless(reply, &[ERROR_NO_DOMAIN, ERROR_NOT_RUNNING])? else { return Ok(None) };
+        let kind = reply.number()?;
+        let (_elapsed, _remaining, _total, processed) =
+            (reply.long()?, reply.long()?, reply.long()?, reply.long()?);
+        Ok((kind != 0).then_some(processed))
+    }
+
+    pub(super) fn abort_job(&mut self, domain: &Domain) -> Result<(), CallError> {
+        self.0.call(ABORT_JOB, domain.arguments()).map(drop)
+    }
+
+    pub(super) fn metadata(&mut self, domain: &Domain) -> Result<Option<String>, CallError> {
+        let arguments =
+            domain.arguments().number(METADATA_ELEMENT).optional(Some(NAMESPACE)).number(AFFECT_LIVE);
+        let absent = [ERROR_NO_METADATA, ERROR_NO_DOMAIN, ERROR_NOT_RUNNING];
+        unless(self.0.call(GET_METADATA, arguments), &absent)?.map(|mut reply| reply.text()).transpose()
+    }
+
+    pub(super) fn set_metadata(&mut self, domain: &Domain, xml: Option<&str>) -> Result<(), CallError> {
+        let arguments =
+            domain.arguments().number(METADATA_ELEMENT).optional(xml).optional(xml.map(|_| "hafen"));
+        self.0.call(SET_METADATA, arguments.optional(Some(NAMESPACE)).number(AFFECT_LIVE)).map(drop)
+    }
+
+    pub(super) fn set_downtime(&mut self, domain: &Domain, milliseconds: u64) -> Result<(), CallError> {
+        self.0.call(SET_MAX_DOWNTIME, domain.arguments().long(milliseconds).number(0)).map(drop)
+    }
+
+    /// Returns when the migration has ended.
+    pub(super) fn migrate(&mut self, domain: &Domain, route: &Route) -> Result<(), CallError> {
+        let count = route.parameters.len() + usize::from(route.speed.is_some());
+        let mut arguments = domain.arguments().optional(Some(&route.uri)).length(count);
+        for (name, value) in &route.parameters {
+            arguments = arguments.text(name).number(PARAMETER_STRING).text(value);
+        }
+        if let Some(speed) = route.speed {
+            arguments = arguments.text("bandwidth").number(PARAMETER_UNSIGNED_LONG).long(speed);
+        }
+        let no_cookie = 0;
+        self.0
+            .call(MIGRATE_PERFORM3_PARAMS, arguments.number(no_cookie).number(MIGRATE_ALWAYS | route.flags))
+            .map(drop)
+    }
+}
+
+impl Drop for Client {
+    /// libvirtd logs an error for each connection that just ends.
+    fn drop(&mut self) {
+        self.0.deadline = self.0.deadline.at_most(Duration::from_millis(100));
+        let _ = self.0.call(CLOSE, Arguments::default());
+    }
+}

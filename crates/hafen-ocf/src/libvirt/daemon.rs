@@ -1,0 +1,80 @@
+//! Restarting a libvirtd that is dead or hangs. Its guests run on, and the next one finds them again.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+use std::sync::mpsc;
+
+use hafen_setup::Paths;
+use hafen_setup::services::{Service, Services};
+use hafen_sys::{PidFd, Signal};
+use rustix::time::{ClockId, clock_gettime};
+
+use super::identity::STATE_DIR;
+use super::qemu;
+use crate::deadline::Deadline;
+
+const PID_FILE: &str = "/run/libvirtd.pid";
+/// The least time between two restarts.
+const RESTART_INTERVAL_SECONDS: i64 = 300;
+
+fn lock_file(name: &str) -> io::Result<File> {
+    hafen_sys::closed_folder(Path::new(STATE_DIR))?;
+    hafen_sys::lock_file(&Path::new(STATE_DIR).join(name))
+}
+
+/// While this file is open, libvirtd is not restarted for hanging.
+pub(super) fn protect_migration() -> io::Result<File> {
+    let file = lock_file("migrations")?;
+    file.lock_shared().map(|()| file)
+}
+
+/// Restarts libvirtd, or waits for the agent that does. The error says why not.
+pub(super) fn restart(hangs: bool, deadline: Deadline) -> io::Result<()> {
+    if !["/usr/sbin", "/usr/local/sbin"].iter().any(|folder| Path::new(folder).join("libvirtd").exists()) {
+        return Err(io::Error::other("install libvirt-daemon-system"));
+    }
+    let stamp = lock_file("restarted")?;
+    if stamp.try_lock().is_err() {
+        deadline.poll(|| stamp.try_lock_shared().ok());
+        return Ok(());
+    }
+    let now = clock_gettime(ClockId::Boottime).tv_sec;
+    let last = io::read_to_string(&stamp)?.trim().parse::<i64>().ok();
+    if last.is_some_and(|last| now < last + RESTART_INTERVAL_SECONDS) {
+        return Err(io::Error::other(
+            "it was restarted less than 5 minutes ago: see `journalctl -u libvirtd`",
+        ));
+    }
+    // A libvirtd that died has no migration left to protect.
+    let migrations = lock_file("migrations")?;
+    if hangs && (migrations.try_lock().is_err() || qemu::has_migration()) {
+        return Err(io::Error::other("it is not restarted during a migration"));
+    }
+    stamp.write_all_at(format!("{now:<20}").as_bytes(), 0)?;
+    eprintln!(
+        "WARNING: libvirtd {}; restarting it",
+        if hangs { "does not answer" } else { "is not running" }
+    );
+    if hangs {
+        kill(deadline);
+    }
+    // The service manager may take longer than this operation has.
+    let (done, result) = mpsc::channel();
+    std::thread::Builder::new().spawn(move || {
+        let restarted =
+            Services::find(&Paths::default()).and_then(|services| services.restart(Service::Libvirt));
+        done.send(restarted.map_err(|error| io::Error::other(error.to_string()))).ok()
+    })?;
+    result.recv_timeout(deadline.left()).unwrap_or_else(|_| Err(io::Error::other("it is being restarted")))
+}
+
+/// The service manager would wait minutes for it, and meanwhile it could carry out old requests.
+fn kill(deadline: Deadline) -> Option<bool> {
+    let pid = fs::read_to_string(PID_FILE).ok()?.trim().parse().ok()?;
+    let process = PidFd::open(pid).ok()?;
+    fs::read_to_string(format!("/proc/{pid}/comm")).ok().filter(|name| name.trim() == "libvirtd")?;
+    process.signal(Signal::KILL).ok()?;
+    process.wait(Some(deadline.left())).ok()
+}

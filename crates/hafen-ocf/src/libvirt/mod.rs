@@ -1,0 +1,60 @@
+//! The agent `ocf:hafen:libvirt`.
+
+mod client;
+mod daemon;
+mod guest;
+mod identity;
+mod lifecycle;
+mod migration;
+pub(crate) mod parameters;
+mod qemu;
+mod state;
+mod wire;
+mod xen;
+
+use hafen_protocol::handover::Step;
+
+use crate::operation::Operation;
+use crate::outcome::{AgentError, OcfCode};
+use guest::Guest;
+use identity::Definition;
+use parameters::Parameters;
+
+/// Runs an action with the parameters of the environment; the exit status.
+pub(crate) fn main(action: &str) -> i32 {
+    match action {
+        "meta-data" => print!("{}", parameters::metadata()),
+        "usage" | "help" => {
+            println!("usage: libvirt {{start|stop|monitor|migrate_to|migrate_from|validate-all|meta-data}}")
+        }
+        _ => return act(action).unwrap_or_else(|error| error.report()),
+    }
+    OcfCode::Success.exit_status()
+}
+
+fn act(action: &str) -> Result<i32, AgentError> {
+    let variable = |name: &str| std::env::var(name).ok();
+    let (parameters, verdict) = Parameters::from_variables(variable);
+    let mut guest = Guest::new(parameters, Operation::from_variables(variable));
+    if let Some(step) = Step::named(action) {
+        return migration::step(&guest, step).map(|found| found as i32);
+    }
+    match action {
+        "monitor" | "status" => {
+            let is_probe = variable("OCF_RESKEY_CRM_meta_interval").is_none_or(|interval| interval == "0");
+            return lifecycle::monitor(&guest, is_probe).map(OcfCode::exit_status);
+        }
+        "start" => verdict.and_then(|()| lifecycle::start(&mut guest))?,
+        "stop" => lifecycle::stop(&guest)?,
+        "migrate_to" => verdict.and_then(|()| migration::migrate_to(&guest))?,
+        "migrate_from" => migration::migrate_from(&guest)?,
+        "validate-all" => verdict.and_then(|()| Definition::read(&guest.parameters.config).map(drop))?,
+        _ => {
+            return Err(AgentError::new(
+                OcfCode::Unimplemented,
+                format!("ocf:hafen:libvirt has no action '{action}'"),
+            ));
+        }
+    }
+    Ok(OcfCode::Success.exit_status())
+}

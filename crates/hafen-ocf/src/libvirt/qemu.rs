@@ -1,0 +1,143 @@
+//! A QEMU guest without libvirtd: its process, and the files that libvirtd keeps about it.
+
+use std::fs::{self, File};
+use std::io::{self, Read, Seek, SeekFrom};
+use std::path::Path;
+use std::time::Duration;
+
+use hafen_cib::Document;
+use hafen_sys::{PidFd, Signal};
+
+use super::client::NAMESPACE;
+use super::identity::{Identity, Uuid};
+use super::state::{Mark, State};
+use crate::deadline::Deadline;
+use crate::qmp::Qmp;
+
+const STATUS_DIR: &str = "/run/libvirt/qemu";
+const LOG_DIR: &str = "/var/log/libvirt/qemu";
+/// How much of the end of a domain's log is read.
+const LOG_BYTES: u64 = 16 << 10;
+/// How long QEMU gets to flush its disks before it is killed.
+const TERM_LIMIT: Duration = Duration::from_secs(3);
+
+/// libvirtd's record of a domain that it has started.
+struct Status(Document);
+
+impl Status {
+    fn read(path: &Path) -> Option<Self> {
+        Document::parse_bytes(&fs::read(path).ok()?).ok().map(Self)
+    }
+
+    fn of(identity: &Identity) -> Option<Self> {
+        Self::read(&Path::new(STATUS_DIR).join(format!("{}.xml", identity.name)))
+    }
+
+    fn uuid(&self) -> Option<Uuid> {
+        Identity::of(self.0.root().child("domain")?).ok()?.uuid
+    }
+
+    fn mark(&self) -> Option<Mark> {
+        let mut elements = self.0.root().child("domain")?.child("metadata")?.children();
+        elements.find(|element| element.attribute("xmlns:hafen") == Some(NAMESPACE)).map(Mark::of)
+    }
+}
+
+/// The UUID that a process has as a QEMU.
+fn uuid_of(pid: u32) -> Option<Uuid> {
+    let line = fs::read(format!("/proc/{pid}/cmdline")).ok()?;
+    let line = String::from_utf8_lossy(&line);
+    let mut words =
+        line.split('\0').skip_while(|word| !word.starts_with("guest=")).skip_while(|word| *word != "-uuid");
+    Uuid::parse(words.nth(1)?)
+}
+
+/// The processes with the domain's UUID. A name is not enough: users can have guests of their own.
+pub(super) fn processes(identity: &Identity) -> io::Result<Vec<PidFd>> {
+    let uuids = [identity.uuid, Status::of(identity).and_then(|status| status.uuid())];
+    let is_it = |pid: &u32| uuid_of(*pid).is_some_and(|uuid| uuids.contains(&Some(uuid)));
+    let mut found = Vec::new();
+    for pid in hafen_sys::process_ids()?.into_iter().filter(is_it) {
+        match PidFd::open(pid) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            other => found.push(other?),
+        }
+    }
+    Ok(found)
+}
+
+/// The last state that libvirtd wrote down, if the process exists.
+pub(super) fn look(identity: &Identity) -> io::Result<(State, Option<Mark>)> {
+    if processes(identity)?.is_empty() {
+        return Ok((State::Off, None));
+    }
+    Ok(Status::of(identity)
+        .map_or((State::Running, None), |status| (State::recorded(status.0.root()), status.mark())))
+}
+
+/// Presses the power button, and says whether the guest has shut down. QEMU's monitor answers only while libvirtd is dead.
+pub(super) fn press_button(identity: &Identity, deadline: Deadline) -> Option<bool> {
+    let status = Status::of(identity)?;
+    let socket = status.0.root().child("monitor")?.attribute("path")?;
+    let mut monitor = Qmp::connect(Path::new(socket), deadline).ok()?;
+    monitor.execute("system_powerdown", serde_json::Value::Null, deadline).ok()?;
+    Some(deadline.poll(|| monitor.run_state(deadline).ok().filter(|state| state != "running")).is_some())
+}
+
+/// Ends processes, and waits until all their threads are gone.
+pub(super) fn end(processes: &[PidFd], deadline: Deadline) -> io::Result<()> {
+    for process in processes {
+        // It may have ended already. Only the wait counts.
+        let _ = process.signal(Signal::TERM);
+        if !process.wait(Some(TERM_LIMIT.min(deadline.left() / 2)))? {
+            let _ = process.signal(Signal::KILL);
+        }
+        if !process.wait(Some(deadline.left()))? {
+            return Err(io::Error::other("its QEMU process does not end after SIGKILL"));
+        }
+    }
+    Ok(())
+}
+
+/// Whether a guest is arriving here, or leaving by another way than this agent.
+pub(super) fn has_migration() -> bool {
+    let paths = fs::read_dir(STATUS_DIR).into_iter().flatten().flatten().map(|entry| entry.path());
+    let files = paths.filter(|path| path.extension().is_some_and(|end| end == "xml"));
+    files.filter_map(|path| Status::read(&path)).any(|status| {
+        let root = status.0.root();
+        let job = root.child("job").and_then(|job| job.attribute("async"));
+        let lives = root.attribute("pid").and_then(|pid| pid.parse().ok()).is_some_and(hafen_sys::is_running);
+        lives && (job == Some("migration in") || job == Some("migration out") && status.mark().is_none())
+    })
+}
+
+/// Whether a domain that is gone ended by a migration. It may also have run on here and crashed.
+pub(super) fn has_migrated(identity: &Identity) -> bool {
+    let read = || -> io::Result<Vec<u8>> {
+        let mut file = File::open(Path::new(LOG_DIR).join(format!("{}.log", identity.name)))?;
+        file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(LOG_BYTES)))?;
+        let mut end = Vec::new();
+        file.take(LOG_BYTES).read_to_end(&mut end).map(|_| end)
+    };
+    read().is_ok_and(|end| ends_with_migration(&String::from_utf8_lossy(&end)))
+}
+
+fn ends_with_migration(log: &str) -> bool {
+    let last = log.lines().rfind(|line| line.contains(": shutting down") || line.contains(": starting up"));
+    last.is_some_and(|line| line.ends_with("reason=migrated"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_last_run_in_a_log_counts() {
+        let migrated = "0000: starting up libvirt\n0000: shutting down, reason=migrated\nqemu: terminating on signal 15\n";
+        assert!(ends_with_migration(migrated));
+        for later in ["0000: starting up libvirt", "0000: shutting down, reason=crashed"] {
+            assert!(!ends_with_migration(&format!("{migrated}{later}\n")));
+        }
+        assert!(!ends_with_migration(""));
+    }
+}
