@@ -1,7 +1,7 @@
 //! What a lab consists of.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
@@ -69,6 +69,9 @@ pub struct NetSpec {
     /// Further properties of the cluster.
     #[serde(default)]
     pub properties: Vec<(String, String)>,
+    /// Hosts run libvirtd from this folder, which `guest/libvirt.sh` makes.
+    #[serde(default)]
+    pub libvirt: Option<PathBuf>,
 }
 
 impl NetSpec {
@@ -123,6 +126,11 @@ impl LabSpec {
     /// All hosts that can be switched on: the cluster's, and that of the quorum device.
     pub fn all_hosts(&self) -> impl Iterator<Item = &HostSpec> {
         self.hosts.iter().chain(self.net.as_ref().and_then(|net| net.qnetd.as_ref()))
+    }
+
+    /// The folder with the hosts' libvirt, if they have one.
+    pub fn libvirt(&self) -> Option<&Path> {
+        self.net.as_ref()?.libvirt.as_deref()
     }
 
     /// The host of that name. The error names those that there are.

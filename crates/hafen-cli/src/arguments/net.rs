@@ -93,6 +93,9 @@ pub(crate) struct NetUp {
     /// Number of test resources that only record where they run
     #[arg(long, default_value_t = 0, conflicts_with = "bare")]
     pub(crate) recorders: u32,
+    /// Run libvirtd on the hosts, from a directory that guest/libvirt.sh made
+    #[arg(long, value_name = "FOLDER")]
+    pub(crate) libvirt: Option<PathBuf>,
     /// Add the host qnet1 with a quorum device
     #[arg(long)]
     pub(crate) qnetd: bool,

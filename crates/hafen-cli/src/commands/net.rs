@@ -41,6 +41,7 @@ fn up(layout: &Layout, options: &NetUp) -> anyhow::Result<()> {
         recorders: options.recorders,
         qnetd: options.qnetd.then(NetSpec::quorum_device_host),
         fence_delay_seconds: options.fence_delay,
+        libvirt: options.libvirt.as_ref().map(std::path::absolute).transpose()?,
         ..NetSpec::default()
     });
     spec.vms = options.vms;

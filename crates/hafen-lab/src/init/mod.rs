@@ -5,6 +5,7 @@
 mod control;
 mod enabled;
 mod image;
+mod libvirt;
 mod mounts;
 mod network;
 mod ready;
@@ -48,6 +49,9 @@ pub fn prepare(layout: &Layout, spec: &LabSpec, name: &str) -> Result<(), LabErr
         network::plug_in(layout, name, host.id)?;
     } else {
         network::loopback(name);
+    }
+    if spec.libvirt().is_some() {
+        libvirt::prepare()?;
     }
     Ok(())
 }

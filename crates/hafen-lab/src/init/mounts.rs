@@ -38,6 +38,7 @@ pub(super) fn prepare(layout: &Layout, spec: &LabSpec, name: &str) -> Result<(),
     // Held open across the mounts below: the lab's folder may lie under one of them.
     let root = open_folder(layout.root())?;
     let disk = open_folder(&layout.disk(name))?;
+    let libvirt = spec.libvirt().map(open_folder).transpose()?;
     let is_installed = spec.net.is_some();
     for (path, options) in OWN_FOLDERS.into_iter().chain((!is_installed).then_some(COROSYNC_FOLDER)) {
         mount("tmpfs", path, "tmpfs", MountFlags::NOSUID | MountFlags::NODEV, options)
@@ -47,7 +48,10 @@ pub(super) fn prepare(layout: &Layout, spec: &LabSpec, name: &str) -> Result<(),
         bind_open(&disk, Path::new(DISK))?;
         let image = layout.image(name);
         let image = image.strip_prefix(layout.root()).unwrap_or(&image);
-        lay_over(&Path::new("/proc/self/fd").join(root.as_raw_fd().to_string()).join(image))?;
+        lay_over(
+            &Path::new("/proc/self/fd").join(root.as_raw_fd().to_string()).join(image),
+            libvirt.as_ref(),
+        )?;
         for path in RUN_FOLDERS {
             fs::create_dir_all(path).map_err(LabError::system("create", path))?;
         }
@@ -61,8 +65,8 @@ pub(super) fn prepare(layout: &Layout, spec: &LabSpec, name: &str) -> Result<(),
     prepare_proc()
 }
 
-/// Lays the host's disk over what the machine has installed. At its first boot the host is "installed".
-fn lay_over(image: &Path) -> Result<(), LabError> {
+/// Lays the host's disk over what the machine has installed, and over unpacked packages. At its first boot the host is "installed".
+fn lay_over(image: &Path, unpacked: Option<&OwnedFd>) -> Result<(), LabError> {
     let installed = Path::new(DISK).join("installed");
     let is_first = !installed.exists();
     // A first boot that was cut off begins anew.
@@ -75,7 +79,10 @@ fn lay_over(image: &Path) -> Result<(), LabError> {
         for path in [&upper, &work] {
             fs::create_dir_all(path).map_err(LabError::system("create", path))?;
         }
-        let options = format!("lowerdir={folder},upperdir={upper},workdir={work}");
+        let packages = unpacked.map(|root| format!("/proc/self/fd/{}{folder}", root.as_raw_fd()));
+        let packages =
+            packages.filter(|path| Path::new(path).exists()).map_or_else(String::new, |path| path + ":");
+        let options = format!("lowerdir={packages}{folder},upperdir={upper},workdir={work}");
         let options = std::ffi::CString::new(options).unwrap_or_default();
         mount("overlay", folder, "overlay", MountFlags::empty(), &*options)
             .map_err(LabError::errno("lay the host's disk over", folder))?;

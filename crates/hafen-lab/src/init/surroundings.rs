@@ -107,7 +107,11 @@ fn installed_services(layout: &Layout, spec: &LabSpec, net: &NetSpec, name: &str
     let plain = |service: Service| Service { restart: true, notifies: false, ..service };
     // A unit has the first command as its `ExecStartPre=`.
     let corosync = ["-c", "/usr/bin/hafen ring-check && exec /usr/sbin/corosync -f"];
-    vec![
+    let libvirt = super::libvirt::SERVICES.iter().filter(|_| spec.libvirt().is_some());
+    let mut services: Vec<Service> = libvirt
+        .map(|(name, command)| Service { enabled: true, ..service(name, "/bin/sh", &["-c", command]) })
+        .collect();
+    services.extend([
         Service { enabled: is_member, ..service("corosync", "/bin/sh", &corosync) },
         // It starts again because it may be started before Corosync is ready.
         Service {
@@ -129,5 +133,6 @@ fn installed_services(layout: &Layout, spec: &LabSpec, net: &NetSpec, name: &str
             enabled: is_member && spec.vms > 0,
             ..plain(service("receiver", "/usr/bin/hafen", &["ocf", "qemu-receiver", &receiver]))
         },
-    ]
+    ]);
+    services
 }

@@ -1,0 +1,35 @@
+#!/bin/sh
+# libvirt.sh FOLDER [backports]: unpacks Debian's libvirt and a QEMU that fits it, with what this machine lacks for them.
+#
+# Nothing is installed. The hosts of a lab see the folder laid over the machine's own files. Needs root.
+set -eu
+folder=$(realpath -m "$1")
+[ ! -d "$folder" ] || exit 0
+# shellcheck source=/dev/null
+codename=$(. /etc/os-release && echo "$VERSION_CODENAME")
+release=$codename${2:+-$2}
+work=$folder.new
+rm -rf "$work"
+trap 'rm -rf "$work"' EXIT
+mkdir -p "$work/archives/partial" "$work/lists/partial" "$work/root/usr/lib" "$work/root/usr/bin" "$work/root/usr/sbin"
+for name in lib bin sbin; do ln -s "usr/$name" "$work/root/$name"; done
+
+# shellcheck disable=SC2016
+mirror=$(apt-get indextargets --format '$(REPO_URI) $(RELEASE)' | awk -v name="$codename" '$2 == name { print $1; exit }')
+printf '%s\n' "$codename" "$release" | uniq | sed "s|.*|deb ${mirror:-http://deb.debian.org/debian} & main|" >"$work/sources.list"
+# apt must not count on an installed QEMU: an older libvirt cannot migrate with a newer one.
+awk -v RS= -v ORS='\n\n' '!/^Package: (qemu|libvirt)/' /var/lib/dpkg/status >"$work/status"
+get() {
+    apt-get -qq -o "Dir::State::status=$work/status" -o "Dir::State::lists=$work/lists" -o "Dir::Cache=$work" \
+        -o "Dir::Etc::sourcelist=$work/sources.list" -o Dir::Etc::sourceparts=- -o APT::Sandbox::User=root "$@"
+}
+get update
+# Newer releases have the leases in a package of their own.
+leases=libvirt-daemon-plugin-lockd
+get install --simulate -t "$release" "$leases" >/dev/null 2>&1 || leases=libvirt-daemon
+get install --download-only --no-install-recommends -t "$release" "$leases" \
+    libvirt-daemon-system libvirt-daemon-driver-qemu libvirt-clients qemu-system-x86 qemu-utils libxml2-utils
+for package in "$work"/archives/*.deb; do
+    dpkg-deb --fsys-tarfile "$package" | tar -x --keep-directory-symlink -C "$work/root"
+done
+mv "$work/root" "$folder"
