@@ -280,6 +280,12 @@ pub(crate) enum VmCommand {
     #[command(after_help = "Examples:\n  hafen vm create web --memory 512 --disk /srv/vms/web.img\n  \
         hafen vm create vm5 --memory 96 --lab-guest")]
     Create(VmCreate),
+    /// Set up libvirt on all hosts for live migration
+    ///
+    /// `hafen init` and `hafen join` do this where libvirt is installed. Run it after you install libvirt later, upgrade
+    /// Hafen or switch over from Pacemaker. It restarts libvirtd where something changed. Guests keep running.
+    #[command(after_help = "Examples:\n  hafen vm setup\n  hafen vm setup --leases /srv/shared/leases")]
+    Setup(VmSetup),
     /// List all virtual machines and their hosts
     List,
     /// Start a virtual machine
@@ -324,6 +330,19 @@ pub(crate) enum VmCommand {
         #[arg(long)]
         clear: bool,
     },
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct VmSetup {
+    /// Let virtlockd refuse a second start of a guest. All hosts must share the folder and its locks
+    #[arg(long, value_name = "FOLDER")]
+    pub(crate) leases: Option<String>,
+    /// Turn leases off
+    #[arg(long, conflicts_with = "leases")]
+    pub(crate) no_leases: bool,
+    /// Replace certificates and TLS settings that libvirt has already. `hafen leave` brings them back
+    #[arg(long)]
+    pub(crate) replace_tls: bool,
 }
 
 #[derive(Debug, Args)]

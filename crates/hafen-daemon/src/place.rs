@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use hafen_protocol::client::{LinkReport, Reply, StatusReport};
 use hafen_setup::check::{self, LinkState};
 use hafen_setup::comeback::{self, Place};
-use hafen_setup::{Host, Paths, SetupError, ring_check, surroundings, switch_over};
+use hafen_setup::{Host, Paths, SetupError, migration, ring_check, surroundings, switch_over};
 
 use crate::clock;
 use crate::config::{BusConfig, DaemonConfig};
@@ -68,6 +68,8 @@ impl Watch {
             // Without the thread only this help is missing.
             let thread = thread::Builder::new().name("place".to_owned()).spawn(move || found.look());
             watch.looker = thread.ok().map(|thread| thread.thread().clone());
+            let follow = || migration::follow(&Paths::default(), |text| tracing::warn!("{text}"));
+            let _ = thread::Builder::new().name("libvirt".to_owned()).spawn(follow);
         }
         if matches!(config.bus, BusConfig::Corosync { .. }) {
             let links = Arc::clone(&watch.links);

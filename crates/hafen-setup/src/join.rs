@@ -19,7 +19,7 @@ use crate::running::{self, Depth};
 use crate::server::check_name;
 use crate::services::{Manager, Service};
 use crate::token::Token;
-use crate::{Kind, SetupError, agreed, change, disk, renewal, resolve, start};
+use crate::{Kind, SetupError, agreed, change, disk, migration, renewal, resolve, start};
 
 /// How long the host that is asked may take: it asks all others.
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -135,6 +135,7 @@ fn again(
     let conf = &host.corosync_conf()?;
     start_services(host, conf)?;
     settle(host)?;
+    notes.extend(migration::set_up_new_host(host));
     Ok(Report { cluster, was_there: true, hosts: names(conf), notes })
 }
 
@@ -391,6 +392,8 @@ fn complete(host: &Host, pending: Pending, mut notes: Vec<String>) -> Result<Rep
         return Err(SetupError::state(comeback::REMOVED, ""));
     }
     let conf = host.corosync_conf()?;
+    // Before the daemon: guests may migrate here as soon as it runs.
+    notes.extend(migration::set_up_new_host(host));
     start_services(host, &conf).and_then(|()| settle(host)).map_err(|error| match error {
         SetupError::Refused { kind, what, mend } => SetupError::Refused {
             kind,

@@ -24,6 +24,7 @@ pub mod leave;
 pub mod link;
 pub mod measure;
 mod membership;
+pub mod migration;
 pub mod network;
 mod paths;
 pub mod peer;

@@ -187,7 +187,7 @@ pub fn console_files(folder: &Path, names: &[String]) -> Result<(PathBuf, PathBu
 }
 
 /// A name or address that a browser may know a host by.
-fn alternative(name: &str) -> Option<rcgen::SanType> {
+pub(crate) fn alternative(name: &str) -> Option<rcgen::SanType> {
     match name.parse() {
         Ok(address) => Some(rcgen::SanType::IpAddress(address)),
         Err(_) => name.to_owned().try_into().ok().map(rcgen::SanType::DnsName),
@@ -227,7 +227,7 @@ impl HostKey {
 }
 
 /// Valid as long as there are clocks, right or wrong.
-fn lasting(common_name: &str) -> Result<CertificateParams, SetupError> {
+pub(crate) fn lasting(common_name: &str) -> Result<CertificateParams, SetupError> {
     let mut params = CertificateParams::new(Vec::new()).map_err(broken("describe a certificate"))?;
     let mut name = DistinguishedName::new();
     name.push(DnType::CommonName, common_name);
@@ -256,7 +256,7 @@ fn serial() -> Result<[u8; 16], SetupError> {
     Ok(serial)
 }
 
-fn broken(what: &'static str) -> impl Fn(rcgen::Error) -> SetupError {
+pub(crate) fn broken(what: &'static str) -> impl Fn(rcgen::Error) -> SetupError {
     move |error| SetupError::state(format!("cannot {what}: {error}"), "")
 }
 

@@ -10,6 +10,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::Kind;
 use crate::facts::Facts;
+use crate::migration::{Outcome, Question, VmFacts};
 use crate::network::InterfaceAddress;
 use crate::peer::Connecting;
 use crate::running::Running;
@@ -96,6 +97,11 @@ pub enum PeerRequest {
     },
     /// What was Pacemaker's configuration when the switch-over began?
     PacemakerCib,
+    /// About libvirt and Xen. Earlier versions of hafen do not know this.
+    Vm {
+        /// What is asked.
+        question: Question,
+    },
 }
 
 /// A step of renewing the cluster's authority and all certificates. Authorities are named by the SHA-256 of their certificate.
@@ -269,6 +275,10 @@ pub enum PeerReply {
     },
     /// To `Renewal`.
     Renewal(RenewalState),
+    /// To `Vm`, when libvirt was set up or refreshed.
+    VmSetUp(Outcome),
+    /// To `Vm`, when facts were asked for.
+    VmFacts(Box<VmFacts>),
     /// To `PacemakerCib`.
     PacemakerCib {
         /// The CIB.

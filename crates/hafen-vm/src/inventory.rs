@@ -30,7 +30,7 @@ impl VmAgent {
     }
 
     /// The parameter that names a machine's definition, where that is a file.
-    fn file_parameter(self) -> Option<&'static str> {
+    pub fn file_parameter(self) -> Option<&'static str> {
         match self {
             Self::HafenQemu => None,
             Self::HafenLibvirt | Self::VirtualDomain => Some("config"),

@@ -9,7 +9,7 @@ use hafen_applets::guard::{self, Asks};
 use hafen_client::Client;
 use hafen_operations::{Cluster, Consent, HostMode};
 use hafen_setup::fencing::{self, Device};
-use hafen_setup::{Host, Paths, init, join, leave, link, renewal, ring_check, token, tune};
+use hafen_setup::{Host, Paths, init, join, leave, link, migration, renewal, ring_check, token, tune};
 
 use super::editing::manner;
 use super::secret;
@@ -59,8 +59,10 @@ pub(super) fn init(arguments: InitArguments) -> anyhow::Result<ExitCode> {
         fence: arguments.fence.iter().map(|text| fence_device(text)).collect::<anyhow::Result<_>>()?,
         fence_delay_seconds: arguments.fence_delay,
     };
-    let report = init::init(&this_host()?, &options)?;
+    let host = this_host()?;
+    let report = init::init(&host, &options)?;
     tell(&report.notes);
+    tell(&migration::set_up_new_host(&host));
     if !report.was_there {
         eprintln!("'{}' is a new cluster, and runs. On the next host, within an hour:", report.cluster);
     }
@@ -168,12 +170,20 @@ fn assent_to_leaving(host: &Host) -> anyhow::Result<()> {
     Err(WrongInput("nothing was changed".to_owned()).into())
 }
 
+/// Closes the migration channel of a host that is no longer in a cluster of Hafen.
+pub(super) fn close_channel(host: &Host) {
+    if let Err(error) = migration::close(host) {
+        eprintln!("note: libvirt may still accept the cluster's hosts: {error}. Then restart libvirtd");
+    }
+}
+
 pub(super) fn leave(last: bool, removed: bool, yes: bool) -> anyhow::Result<ExitCode> {
     let host = this_host()?;
     if !yes {
         assent_to_leaving(&host)?;
     }
     let left = if removed { leave::leave_removed(&host)? } else { leave::leave(&host, last)? };
+    close_channel(&host);
     match &left.cluster {
         Some(cluster) => outln!("{} has left the cluster '{cluster}'.", host.name),
         None => outln!("{} is in no cluster.", host.name),
@@ -201,6 +211,7 @@ pub(super) fn remove(names: &[String], connection: &Connection) -> anyhow::Resul
     drop(target::connect(connection)?.status()?);
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     leave::remove(&host, &names)?;
+    tell(&migration::refresh_all(&host));
     for name in &names {
         leave::forget(&host, name)?;
     }
@@ -219,7 +230,9 @@ fn are<'a>(names: &[&str], one: &'a str, several: &'a str) -> &'a str {
 
 /// `hafen link add`.
 pub(super) fn add_link(network: &str, addresses: Vec<(String, String)>) -> anyhow::Result<ExitCode> {
-    let added = link::add(&this_host()?, network, &addresses.into_iter().collect())?;
+    let host = this_host()?;
+    let added = link::add(&host, network, &addresses.into_iter().collect())?;
+    tell(&migration::refresh_all(&host));
     let each: Vec<String> =
         added.addresses.iter().map(|(host, address)| format!("{host} {address}")).collect();
     outln!("Link {} is in use on all hosts: {}.", added.link, each.join(", "));
@@ -229,7 +242,9 @@ pub(super) fn add_link(network: &str, addresses: Vec<(String, String)>) -> anyho
 /// `hafen pki renew`.
 pub(super) fn renew(without: Vec<String>) -> anyhow::Result<ExitCode> {
     let without = without.into_iter().collect();
-    let report = renewal::renew(&this_host()?, &without)?;
+    let host = this_host()?;
+    let report = renewal::renew(&host, &without)?;
+    tell(&migration::refresh_all(&host));
     if report.was_interrupted {
         eprintln!("note: an earlier renewal was interrupted; it is completed, and all was renewed once more");
     }

@@ -49,6 +49,7 @@ pub(super) fn run(command: SwitchOverCommand, connection: &Connection) -> anyhow
         SwitchOverCommand::Finish { force } => finish(&host, force, connection)?,
         SwitchOverCommand::Cancel => {
             let kept = switch_over::cancel(&host)?;
+            super::setup::close_channel(&host);
             outln!("{} runs Pacemaker again, in maintenance mode.", host.name);
             kept.inspect(|folder| outln!("Hafen's files are kept in {}.", folder.display()));
             outln!("When Pacemaker runs on ALL hosts, end that mode: crm_attribute -n maintenance-mode -D");
@@ -103,6 +104,7 @@ fn finish(host: &Host, force: bool, connection: &Connection) -> anyhow::Result<(
     manage(&mut cluster)?;
     outln!("Hafen manages the cluster now.{changes}");
     outln!("To replace Pacemaker's tools, install the package hafen-pacemaker on each host.");
+    outln!("If the hosts use libvirt, set up live migration: hafen vm setup");
     Ok(())
 }
 

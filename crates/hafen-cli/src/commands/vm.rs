@@ -19,6 +19,7 @@ use crate::target;
 pub(super) fn run(command: VmCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
     match command {
         VmCommand::Create(options) => create(&options, connection)?,
+        VmCommand::Setup(arguments) => return super::vm_setup::run(arguments),
         VmCommand::List => list(connection)?,
         VmCommand::Start { vm } => switch(&vm, Switch::Start, "start", connection)?,
         VmCommand::Stop { vm } => switch(&vm, Switch::Stop, "stop", connection)?,

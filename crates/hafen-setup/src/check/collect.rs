@@ -12,6 +12,7 @@ use super::{Answer, DaemonView, Situation};
 use crate::corosync_conf::{self, CorosyncConf, NodeEntry};
 use crate::facts;
 use crate::host::Host;
+use crate::migration::Survey;
 use crate::peer::{Credentials, PeerClient};
 use crate::request::{PeerReply, PeerRequest, Target};
 use crate::timing::LinkMeasure;
@@ -60,11 +61,15 @@ pub fn collect(host: &Host, drill: bool, tell: &mut dyn FnMut(&str)) -> Situatio
         tell(&format!("asking the other hosts ({})...", others.len()));
         ask_all(host, &conf, others, &mut situation);
     }
+    let mut nodes = conf.nodes();
     situation.conf = Some(conf);
     if situation.was_removed() {
         return situation;
     }
     daemon(host, drill, &mut situation, tell);
+    nodes.retain(|node| !matches!(situation.others.get(&node.name), Some(Answer::Silent { .. })));
+    // Without the cluster's certificates nobody can be asked, and that is told already.
+    situation.machines = Survey::take(host, &nodes, situation.cib.as_ref()).unwrap_or_default();
     situation
 }
 

@@ -7,6 +7,7 @@ mod facts;
 mod fencing;
 mod hosts;
 mod links;
+mod machines;
 mod quorum;
 
 use std::collections::BTreeMap;
@@ -21,6 +22,7 @@ use serde::{Deserialize, Serialize};
 use crate::comeback;
 use crate::corosync_conf::{CorosyncConf, Finding};
 use crate::facts::Facts;
+use crate::migration::Survey;
 use crate::peer::NOT_LISTED;
 use crate::timing::LinkMeasure;
 
@@ -72,6 +74,8 @@ pub enum Topic {
     Quorum,
     /// What takes everything with it when it fails.
     SinglePoint,
+    /// libvirt and Xen.
+    Machines,
 }
 
 impl Topic {
@@ -91,6 +95,7 @@ impl Topic {
             Self::Watchdog => "watchdog",
             Self::Quorum => "quorum",
             Self::SinglePoint => "single",
+            Self::Machines => "vms",
         }
     }
 }
@@ -171,6 +176,8 @@ pub struct Situation {
     pub daemon: Option<DaemonView>,
     /// The configuration with its status.
     pub cib: Option<Cib>,
+    /// What the hosts say about libvirt and Xen.
+    pub machines: Survey,
     /// When all of it was asked for, in seconds since 1970.
     pub now: u64,
 }
@@ -241,6 +248,7 @@ pub fn judge(situation: &Situation) -> Vec<Line> {
     links::judge(situation, &mut lines);
     fencing::judge(situation, &mut lines);
     quorum::judge(situation, &mut lines);
+    machines::judge(situation, &mut lines);
     let mut lines = lines.0;
     lines.sort_by(|left, right| {
         (left.topic, std::cmp::Reverse(left.level)).cmp(&(right.topic, std::cmp::Reverse(right.level)))

@@ -1,0 +1,52 @@
+//! `hafen vm setup`.
+
+use std::process::ExitCode;
+
+use hafen_setup::migration::{self, Leases, Options, Outcome, Survey};
+
+use super::setup::this_host;
+use crate::arguments::VmSetup;
+
+pub(super) fn run(arguments: VmSetup) -> anyhow::Result<ExitCode> {
+    let host = this_host()?;
+    let otherwise = if arguments.no_leases { Leases::Off } else { Leases::Keep };
+    let options = Options {
+        leases: arguments.leases.map_or(otherwise, Leases::In),
+        replace_tls: arguments.replace_tls,
+    };
+    let outcomes = migration::set_up_all(&host, &options)?;
+    let mut problems = Vec::new();
+    for (name, outcome) in &outcomes {
+        match outcome {
+            Ok(outcome) => tell(name, outcome),
+            Err(error) => problems.push(format!("{name} is not set up: {error}")),
+        }
+    }
+    let mut nodes = host.corosync_conf()?.nodes();
+    nodes.retain(|node| matches!(outcomes.get(&node.name), Some(Ok(outcome)) if outcome.has_libvirt));
+    let survey = Survey::take(&host, &nodes, None)?;
+    problems.extend(survey.broken_channels());
+    problems.extend(survey.unknown.into_values());
+    anyhow::ensure!(
+        problems.is_empty(),
+        "{}\nFix this, then run 'hafen vm setup' again",
+        problems.join("\n")
+    );
+    if !nodes.is_empty() {
+        outln!("The migration channel works.");
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn tell(name: &str, outcome: &Outcome) {
+    if !outcome.has_libvirt {
+        outln!("{name}: libvirt is not installed");
+        return;
+    }
+    let leases =
+        outcome.leases.as_ref().map_or("no leases".to_owned(), |folder| format!("leases in {folder}"));
+    outln!("{name}: set up, {leases}{}", if outcome.restarted { ", libvirtd restarted" } else { "" });
+    for note in &outcome.notes {
+        eprintln!("note: {name}: {note}");
+    }
+}

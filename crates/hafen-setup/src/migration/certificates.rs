@@ -1,0 +1,241 @@
+//! The certificates of libvirtd and QEMU.
+//!
+//! Each of the two has an authority of its own. QEMU's key is readable by its user, and must not open libvirtd, which is root.
+//! The authorities' keys are derived from the cluster's key and never stored. So all hosts have the same without sending them,
+//! and `hafen pki renew` replaces them. Ed25519 signs deterministically: the same input gives the same files.
+
+use std::fs;
+use std::os::unix::fs::{MetadataExt, chown};
+use std::path::{Path, PathBuf};
+
+use rcgen::{
+    BasicConstraints, CertificateRevocationListParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyIdMethod,
+    KeyPair, KeyUsagePurpose, RevokedCertParams, SerialNumber, date_time_ymd,
+};
+use ring::hmac;
+
+use crate::corosync_conf::NodeEntry;
+use crate::pki::{self, Authority, broken};
+use crate::roster::{self, Roster};
+use crate::{Host, Paths, SetupError, disk};
+
+/// The first line of our files, before the SHA-256 of the rest. A file that somebody edited is no longer ours.
+const HEADER: &str = "Written by Hafen ";
+/// Added to the name of somebody else's file that was put aside.
+const KEPT_SUFFIX: &str = ".before-hafen";
+/// How far below the highest node id removed hosts are looked for. Ids from Pacemaker's clusters can be huge.
+const REVOKED_MAXIMUM: u32 = 1024;
+/// What comes before the seed in an Ed25519 key as PKCS#8 (RFC 8410).
+const ED25519_PREFIX: [u8; 16] = [0x30, 0x2e, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, 0x70, 4, 0x22, 4, 0x20];
+
+/// Where a program looks for its files. Of two, the first is the server's and the second the client's.
+pub(super) struct Layout {
+    program: &'static str,
+    pub(super) authority: &'static str,
+    revoked: &'static str,
+    pub(super) certificates: [&'static str; 2],
+    pub(super) keys: [&'static str; 2],
+}
+
+pub(super) const LIBVIRT: Layout = Layout {
+    program: "libvirt",
+    authority: "/etc/pki/CA/cacert.pem",
+    revoked: "/etc/pki/CA/cacrl.pem",
+    certificates: ["/etc/pki/libvirt/servercert.pem", "/etc/pki/libvirt/clientcert.pem"],
+    keys: ["/etc/pki/libvirt/private/serverkey.pem", "/etc/pki/libvirt/private/clientkey.pem"],
+};
+
+/// AppArmor lets QEMU read below `/etc/pki/qemu`. That folder itself is left to VNC and others.
+pub(super) const QEMU_FOLDER: &str = "/etc/pki/qemu/hafen";
+
+const QEMU: Layout = Layout {
+    program: "QEMU",
+    authority: "/etc/pki/qemu/hafen/ca-cert.pem",
+    revoked: "/etc/pki/qemu/hafen/ca-crl.pem",
+    certificates: ["/etc/pki/qemu/hafen/server-cert.pem", "/etc/pki/qemu/hafen/client-cert.pem"],
+    keys: ["/etc/pki/qemu/hafen/server-key.pem", "/etc/pki/qemu/hafen/client-key.pem"],
+};
+
+fn all_paths() -> impl Iterator<Item = &'static str> {
+    let paths = |one: Layout| [[one.authority, one.revoked], one.certificates, one.keys].concat();
+    [LIBVIRT, QEMU].into_iter().flat_map(paths)
+}
+
+/// The PEM in a file of ours.
+fn ours(paths: &Paths, path: &str) -> Option<String> {
+    let text = disk::read_text_optional(&paths.at(path)).ok()??;
+    let (digest, pem) = text.strip_prefix(HEADER)?.split_once('\n')?;
+    (digest == disk::sha256_hex(pem.as_bytes())).then(|| pem.to_owned())
+}
+
+/// Whether this host has certificates of ours.
+pub(super) fn are_installed(paths: &Paths) -> bool {
+    all_paths().any(|path| ours(paths, path).is_some())
+}
+
+/// Files of somebody else that are where ours belong.
+pub(super) fn foreign(paths: &Paths) -> Vec<&'static str> {
+    all_paths()
+        .filter(|path| paths.at(path).symlink_metadata().is_ok() && ours(paths, path).is_none())
+        .collect()
+}
+
+fn kept(paths: &Paths, path: &str) -> PathBuf {
+    paths.at(format!("{path}{KEPT_SUFFIX}"))
+}
+
+/// Renames the files of somebody else. Returns a note for each.
+pub(super) fn put_foreign_aside(paths: &Paths) -> Result<Vec<String>, SetupError> {
+    let files = foreign(paths);
+    if let Some(path) = files.iter().find(|path| kept(paths, path).exists()) {
+        return Err(SetupError::conflict(format!("{path}{KEPT_SUFFIX} exists already"), "Move it away"));
+    }
+    let rename = |path: &str| {
+        fs::rename(paths.at(path), kept(paths, path)).map_err(SetupError::system("rename", path))?;
+        Ok(format!("{path} is kept as {path}{KEPT_SUFFIX}"))
+    };
+    files.into_iter().map(rename).collect()
+}
+
+/// Removes our files, and brings back those that they replaced.
+pub(super) fn remove(paths: &Paths) -> Result<(), SetupError> {
+    for path in all_paths() {
+        if ours(paths, path).is_some() {
+            disk::remove(&paths.at(path))?;
+        }
+        if kept(paths, path).exists() && !paths.at(path).exists() {
+            fs::rename(kept(paths, path), paths.at(path)).map_err(SetupError::system("restore", path))?;
+        }
+    }
+    Ok(())
+}
+
+/// Whether libvirtd has certificates once ours are removed.
+pub(super) fn has_others(paths: &Paths) -> bool {
+    let path = LIBVIRT.certificates[0];
+    kept(paths, path).exists() || foreign(paths).contains(&path)
+}
+
+/// A file as it should be.
+pub(super) struct Wanted {
+    path: &'static str,
+    /// None if there should be no file.
+    pem: Option<String>,
+    /// For a key, the only user who may read it.
+    reader: Option<u32>,
+}
+
+impl Wanted {
+    fn is_in_place(&self, paths: &Paths) -> bool {
+        let owner = fs::metadata(paths.at(self.path)).ok().map(|file| file.uid());
+        ours(paths, self.path) == self.pem && (self.reader.is_none() || owner == self.reader)
+    }
+
+    pub(super) fn write(&self, paths: &Paths) -> Result<(), SetupError> {
+        let path = paths.at(self.path);
+        let Some(pem) = &self.pem else { return disk::remove(&path) };
+        // One by one: with a strict umask, QEMU's user could not enter the upper ones.
+        for folder in path.ancestors().skip(1).collect::<Vec<&Path>>().into_iter().rev() {
+            disk::create_folder(folder, 0o755)?;
+        }
+        let text = format!("{HEADER}{}\n{pem}", disk::sha256_hex(pem.as_bytes()));
+        disk::write_whole(&path, text.as_bytes(), if self.reader.is_some() { 0o600 } else { 0o644 })?;
+        chown(&path, self.reader, None).map_err(SetupError::system("set the owner of", &path))
+    }
+}
+
+/// The files that are missing or out of date. QEMU runs as `qemu_user`, or else as we do.
+pub(super) fn outdated(host: &Host, qemu_user: Option<u32>) -> Result<Vec<Wanted>, SetupError> {
+    let node = host.corosync_conf()?.node(&host.name).ok_or_else(|| {
+        SetupError::state(format!("{} is not in its own nodelist", host.name), "Correct corosync.conf")
+    })?;
+    let cluster = Authority::load(&host.pki_dir()?)?;
+    let secret = pki::private_key(cluster.key_pem().as_bytes(), pki::CA_KEY_FILE)?;
+    let roster = roster::now(&host.paths).unwrap_or_default();
+    let own_user = rustix::process::geteuid().as_raw();
+    let mut files = Vec::new();
+    for (layout, user) in [(LIBVIRT, own_user), (QEMU, qemu_user.unwrap_or(own_user))] {
+        let (authority, issuer) = authority(secret.secret_der(), layout.program)?;
+        // A key is kept only with its certificate. So a renewal replaces it, and so does a host cloned from another.
+        let old = ours(&host.paths, layout.keys[0]).and_then(|pem| KeyPair::from_pem(&pem).ok());
+        let old = old
+            .filter(|key| certificate(&node, key, &issuer).ok() == ours(&host.paths, layout.certificates[0]));
+        let key = old.map_or_else(KeyPair::generate, Ok).map_err(broken("make a key for migration"))?;
+        let certificate = certificate(&node, &key, &issuer)?;
+        let public = |path, pem| Wanted { path, pem, reader: None };
+        files.push(public(layout.authority, Some(authority)));
+        files.push(public(layout.revoked, revocations(&roster, &issuer)?));
+        files.extend(layout.certificates.map(|path| public(path, Some(certificate.clone()))));
+        files.extend(layout.keys.map(|path| Wanted {
+            path,
+            pem: Some(key.serialize_pem()),
+            reader: Some(user),
+        }));
+    }
+    files.retain(|file| !file.is_in_place(&host.paths));
+    Ok(files)
+}
+
+fn authority(secret: &[u8], program: &str) -> Result<(String, Issuer<'static, KeyPair>), SetupError> {
+    // The key depends on this name: it must be the same in all releases.
+    let name = format!("Hafen migration authority for {program}");
+    let seed = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret), name.as_bytes());
+    let key = KeyPair::try_from([&ED25519_PREFIX[..], seed.as_ref()].concat())
+        .map_err(broken("derive the key for migration"))?;
+    let mut params = pki::lasting(&name)?;
+    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+    let certificate = params.self_signed(&key).map_err(broken("sign the authority for migration"))?;
+    Ok((certificate.pem(), Issuer::new(params, key)))
+}
+
+fn certificate(node: &NodeEntry, key: &KeyPair, issuer: &Issuer<'_, KeyPair>) -> Result<String, SetupError> {
+    let mut params = pki::lasting(&node.name)?;
+    let names = std::iter::once(&node.name).chain(node.addresses.values());
+    params.subject_alt_names = names.filter_map(|name| pki::alternative(name)).collect();
+    params.is_ca = IsCa::ExplicitNoCa;
+    params.use_authority_key_identifier_extension = true;
+    // libvirt wants keyEncipherment even of elliptic keys.
+    params.key_usages = vec![KeyUsagePurpose::DigitalSignature, KeyUsagePurpose::KeyEncipherment];
+    params.extended_key_usages =
+        vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+    params.serial_number = Some(serial(node.id));
+    Ok(params.signed_by(key, issuer).map_err(broken("sign the certificate for migration"))?.pem())
+}
+
+/// The node id is the serial number, so any host can revoke a certificate that it never saw. No id is given twice.
+fn serial(id: u32) -> SerialNumber {
+    u64::from(id).into()
+}
+
+/// The list that revokes the certificates of removed hosts, if there are any.
+fn revocations(roster: &Roster, issuer: &Issuer<'_, KeyPair>) -> Result<Option<String>, SetupError> {
+    let since = date_time_ymd(1970, 1, 1);
+    let revoked = |id| RevokedCertParams {
+        serial_number: serial(id),
+        revocation_time: since,
+        reason_code: None,
+        invalidity_date: None,
+    };
+    let ids = roster.highest_id.saturating_sub(REVOKED_MAXIMUM) + 1..=roster.highest_id;
+    let revoked_certs: Vec<_> = ids.filter(|id| !roster.hosts.contains(id)).map(revoked).collect();
+    if revoked_certs.is_empty() {
+        return Ok(None);
+    }
+    let params = CertificateRevocationListParams {
+        this_update: since,
+        next_update: date_time_ymd(9999, 12, 31),
+        crl_number: (revoked_certs.len() as u64).into(),
+        issuing_distribution_point: None,
+        revoked_certs,
+        key_identifier_method: KeyIdMethod::Sha256,
+    };
+    params.signed_by(issuer).and_then(|list| list.pem()).map(Some).map_err(broken("revoke certificates"))
+}
+
+/// When a certificate expires, in seconds since 1970.
+pub(super) fn expiry(path: &Path) -> Option<i64> {
+    let der = pki::certificate(&disk::read(path).ok()?, "").ok()?;
+    let (_, parsed) = x509_parser::parse_x509_certificate(&der).ok()?;
+    Some(parsed.validity().not_after.timestamp())
+}

@@ -1,0 +1,146 @@
+//! What a host tells about its libvirt and its Xen.
+
+use std::collections::BTreeMap;
+use std::{fs, thread};
+
+use serde::{Deserialize, Serialize};
+
+use super::certificates::{self, LIBVIRT};
+use super::settings::{GUESTS, Settings};
+use super::{Guest, handshake, in_time, libvirtd};
+use crate::{Host, Paths, SetupError};
+
+/// Facts of one host. Fields that are added have defaults.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct VmFacts {
+    /// Its libvirt, if that is installed.
+    pub libvirt: Option<LibvirtFacts>,
+    /// The resources that libvirtd starts at boot.
+    pub autostart: Vec<String>,
+    /// The resources that are guests of libvirt's Xen driver.
+    pub libvirt_xen: Vec<String>,
+    /// The resources that are PV guests, if this host's Xen cannot migrate those.
+    pub immovable_pv: Vec<String>,
+}
+
+/// How libvirt is set up on a host.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct LibvirtFacts {
+    /// Whether libvirt and QEMU have certificates, ours or others.
+    pub has_certificates: bool,
+    /// The hosts to which the channel failed, with the reason.
+    pub unreachable: BTreeMap<String, String>,
+    /// The certificate that expires first: when, in seconds since 1970, and its file.
+    pub expiry: Option<(i64, String)>,
+    /// Whether libvirtd or QEMU accept clients without checking their certificates.
+    pub accepts_anyone: bool,
+    /// Whether libvirtd still runs with earlier settings.
+    pub restart_due: bool,
+    /// The host's UUID.
+    pub host_uuid: Option<String>,
+    /// How long libvirt waits for a silent host. None if it waits for ever.
+    pub keepalive_s: Option<u64>,
+    /// Whether libvirt-guests can start, save or stop the cluster's guests.
+    pub guests_service_interferes: bool,
+    /// `lock_manager` of qemu.conf.
+    pub lock_manager: Option<String>,
+    /// Whether virtlockd and its plugin are installed.
+    pub has_lockd: bool,
+    /// The folder for leases, if they are on.
+    pub leases: Option<String>,
+}
+
+pub(super) fn gather(host: &Host, guests: &[Guest], targets: &[String]) -> Result<VmFacts, SetupError> {
+    let libvirt = libvirtd::is_installed(&host.paths).then(|| libvirt(host, targets)).transpose()?;
+    let (host, guests) = (host.clone(), guests.to_vec());
+    in_time("reading the guests' definitions", move || {
+        let ids = |is: fn(&Guest, &Paths) -> bool| -> Vec<String> {
+            guests.iter().filter(|guest| is(guest, &host.paths)).map(|guest| guest.id.clone()).collect()
+        };
+        let pv = Some(ids(Guest::is_pv)).filter(|pv| !pv.is_empty() && lacks_shadow_paging(&host));
+        Ok(VmFacts {
+            libvirt,
+            autostart: ids(|guest, paths| guest.autostart(paths).is_some()),
+            libvirt_xen: ids(Guest::is_libvirt_xen),
+            immovable_pv: pv.unwrap_or_default(),
+        })
+    })
+}
+
+/// Xen needs shadow paging to track the memory that a PV guest writes.
+fn lacks_shadow_paging(host: &Host) -> bool {
+    let Ok(said) = host.services.tool("xl", &["info"]) else { return false };
+    let line = said.text.lines().find(|line| line.starts_with("virt_caps"));
+    line.is_some_and(|line| line.split_whitespace().all(|word| word != "shadow"))
+}
+
+fn libvirt(host: &Host, targets: &[String]) -> Result<LibvirtFacts, SetupError> {
+    let paths = &host.paths;
+    let settings = Settings::load(paths)?;
+    let of_qemu = |key: &str| {
+        ["migrate", "default"].iter().find_map(|kind| settings.qemu.get(&format!("{kind}_tls_x509_{key}")))
+    };
+    let folder = of_qemu("cert_dir").unwrap_or("/etc/pki/qemu");
+    let server = settings.daemon.get("cert_file").unwrap_or(LIBVIRT.certificates[0]);
+    let files = [
+        [LIBVIRT.authority, server, LIBVIRT.certificates[1]].map(str::to_owned),
+        ["ca", "server", "client"].map(|kind| format!("{folder}/{kind}-cert.pem")),
+    ]
+    .concat();
+    let has_certificates = files.iter().all(|file| paths.at(file).exists());
+    let differs = |(key, fine): (&str, &str)| settings.guests.get(key).is_some_and(|value| value != fine);
+    Ok(LibvirtFacts {
+        has_certificates,
+        unreachable: if has_certificates { unreachable(host, targets)? } else { BTreeMap::new() },
+        expiry: files
+            .into_iter()
+            .filter_map(|file| Some((certificates::expiry(&paths.at(&file))?, file)))
+            .min(),
+        accepts_anyone: settings.daemon.get("tls_no_verify_certificate").is_some_and(|value| value != "0")
+            || of_qemu("verify") == Some("0"),
+        restart_due: libvirtd::restart_is_due(paths),
+        host_uuid: host_uuid(paths, &settings),
+        keepalive_s: settings.keepalive_s(),
+        guests_service_interferes: GUESTS.into_iter().any(differs)
+            || libvirtd::guests_unit_is_unguarded(host),
+        lock_manager: settings.qemu.get("lock_manager").map(str::to_owned),
+        has_lockd: has_lockd(paths),
+        leases: settings.leases(),
+    })
+}
+
+fn host_uuid(paths: &Paths, settings: &Settings) -> Option<String> {
+    let source = match settings.daemon.get("host_uuid_source") {
+        Some("machine-id") => "/etc/machine-id",
+        _ => "/sys/class/dmi/id/product_uuid",
+    };
+    let set = settings.daemon.get("host_uuid").map(str::to_owned);
+    let uuid = set.or_else(|| fs::read_to_string(paths.at(source)).ok())?;
+    Some(uuid.trim().replace('-', "").to_lowercase())
+}
+
+fn has_lockd(paths: &Paths) -> bool {
+    let architectures =
+        fs::read_dir(paths.at("/usr/lib")).into_iter().flatten().flatten().map(|entry| entry.path());
+    let mut folders = architectures.chain([paths.at("/usr/lib"), paths.at("/usr/lib64")]);
+    paths.at("/usr/sbin/virtlockd").exists()
+        && folders.any(|folder| folder.join("libvirt/lock-driver/lockd.so").exists())
+}
+
+/// Tries the channel to these hosts at the same time, on the first link as the agent does.
+fn unreachable(host: &Host, targets: &[String]) -> Result<BTreeMap<String, String>, SetupError> {
+    let nodes = host.corosync_conf()?.nodes().into_iter().filter(|node| targets.contains(&node.name));
+    Ok(thread::scope(|scope| {
+        let threads: Vec<_> = nodes
+            .map(|node| {
+                scope.spawn(move || {
+                    let error = handshake::attempt(&host.paths, node.addresses.values().next()?).err()?;
+                    Some((node.name, error.to_string()))
+                })
+            })
+            .collect();
+        threads.into_iter().filter_map(|thread| thread.join().ok()?).collect()
+    }))
+}

@@ -1,0 +1,99 @@
+//! Proving that a folder is fit for virtlockd's leases: one host locks a file in it, and all others must see the lock.
+
+use std::fs::{File, OpenOptions};
+use std::path::PathBuf;
+
+use rustix::fs::{FlockOperation, fcntl_lock};
+use rustix::io::Errno;
+use serde::{Deserialize, Serialize};
+
+use super::{LibvirtFacts, Question, ask, in_time};
+use crate::corosync_conf::NodeEntry;
+use crate::{Host, SetupError, disk};
+
+const SHARE_IT: &str = "Mount the same shared file system there on all hosts, such as NFS, GFS2 or CephFS";
+
+/// A file that the asking host has locked.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LockTest {
+    folder: String,
+    number: u32,
+}
+
+impl LockTest {
+    fn path(&self, host: &Host) -> PathBuf {
+        host.paths.at(&self.folder).join(format!(".hafen-lock-test-{}", self.number))
+    }
+
+    /// Passes if this host sees the file and cannot lock it.
+    pub(super) fn look(&self, host: &Host) -> Result<(), SetupError> {
+        let (path, folder) = (self.path(host), self.folder.clone());
+        in_time(&format!("locking a file in {folder}"), move || {
+            if !path.exists() {
+                return Err(SetupError::state(format!("{folder} is not shared between the hosts"), SHARE_IT));
+            }
+            let file =
+                OpenOptions::new().write(true).open(&path).map_err(SetupError::system("open", &path))?;
+            match fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive) {
+                Err(Errno::AGAIN | Errno::ACCESS) => Ok(()),
+                Err(error) => Err(SetupError::system("lock", &path)(error.into())),
+                Ok(()) => Err(SetupError::state(
+                    format!("locks in {folder} do not reach all hosts"),
+                    "Mount it without options like nolock, local_lock or localflocks",
+                )),
+            }
+        })
+    }
+}
+
+/// The path goes into a configuration file, between quotes.
+pub(super) fn check_path(folder: &str) -> Result<(), SetupError> {
+    if folder.starts_with('/') && !folder.contains(|char: char| char.is_control() || "\"\\".contains(char)) {
+        return Ok(());
+    }
+    Err(SetupError::input(
+        format!("{folder:?} cannot be the folder for leases"),
+        "Give an absolute path without quotes or backslashes",
+    ))
+}
+
+pub(super) fn must_be_possible(name: &str, facts: &LibvirtFacts) -> Result<(), SetupError> {
+    if facts.lock_manager.as_deref() == Some("sanlock") {
+        return Err(SetupError::state(
+            format!("libvirt on {name} uses sanlock"),
+            "To change to virtlockd, remove lock_manager from /etc/libvirt/qemu.conf",
+        ));
+    }
+    if !facts.has_lockd {
+        return Err(SetupError::state(
+            format!("virtlockd or its plugin is missing on {name}"),
+            "Install the packages libvirt-daemon-lock and libvirt-daemon-plugin-lockd",
+        ));
+    }
+    Ok(())
+}
+
+/// Passes if all these hosts see a lock of this one.
+pub(super) fn prove(host: &Host, nodes: &[NodeEntry], folder: &str) -> Result<(), SetupError> {
+    check_path(folder)?;
+    let test = LockTest { folder: folder.to_owned(), number: u32::from_ne_bytes(disk::random()?) };
+    let (path, missing) = (test.path(host), format!("{folder} is no folder on {}", host.name));
+    let file = in_time(&format!("locking a file in {folder}"), move || {
+        if !path.parent().is_some_and(|folder| folder.is_dir()) {
+            return Err(SetupError::input(missing, SHARE_IT));
+        }
+        let file = File::create_new(&path).map_err(SetupError::system("create", &path))?;
+        if let Err(error) = fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive) {
+            disk::remove(&path)?;
+            return Err(SetupError::system("lock", &path)(error.into()));
+        }
+        Ok(file)
+    })?;
+    // One at a time: two hosts that look at once could see each other's lock instead of ours.
+    let question = Question::Lock(test.clone());
+    let seen = nodes.iter().filter(|node| node.name != host.name).try_for_each(|node| {
+        ask(host, std::slice::from_ref(node), &question)?.into_values().try_for_each(|reply| reply.map(drop))
+    });
+    drop(file);
+    seen.and(disk::remove(&test.path(host)))
+}

@@ -1,0 +1,127 @@
+//! libvirt's services. Guests keep running through all that is done here.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use super::settings::LIBVIRTD_CONF;
+use crate::services::{self, Manager, Service};
+use crate::{Host, Paths, SetupError, disk};
+
+const SYSTEMCTL_TIMEOUT: Duration = Duration::from_secs(90);
+const TLS_SOCKET: &str = "libvirtd-tls.socket";
+/// Exists from before a file is changed until libvirtd was restarted.
+const RESTART_DUE: &str = "/run/hafen/libvirt-restart-due";
+/// systemd starts no socket whose service runs. With this, a restart of the service starts the socket in between.
+const TLS_DROP_IN: (&str, &str) = (
+    "/etc/systemd/system/libvirtd.service.d/hafen.conf",
+    "# Written by Hafen: the channel for live migration.\n[Unit]\nWants=libvirtd-tls.socket\nAfter=libvirtd-tls.socket\n",
+);
+/// The unit stays on. At shutdown it runs after the drain, and shuts down the guests outside the cluster.
+const GUESTS_DROP_IN: (&str, &str) = (
+    "/etc/systemd/system/libvirt-guests.service.d/hafen.conf",
+    "# Written by Hafen: stopping this unit by hand would shut down the cluster's guests.\n[Unit]\nRefuseManualStop=yes\n",
+);
+
+pub(super) fn is_installed(paths: &Paths) -> bool {
+    paths.at(LIBVIRTD_CONF).exists() && paths.at("/usr/sbin/libvirtd").exists()
+}
+
+fn has_systemd(host: &Host) -> bool {
+    *host.services.manager() == Manager::Systemd
+}
+
+fn systemctl(arguments: &[&str]) -> Result<(), SetupError> {
+    services::output(Path::new("systemctl"), arguments, SYSTEMCTL_TIMEOUT).map(drop)
+}
+
+fn is_active(unit: &str) -> bool {
+    systemctl(&["is-active", "--quiet", unit]).is_ok()
+}
+
+/// Refuses where starting libvirtd would stop something else.
+pub(super) fn must_be_safe_to_start(host: &Host) -> Result<(), SetupError> {
+    if !has_systemd(host) {
+        return Ok(());
+    }
+    if host.paths.at("/proc/xen/capabilities").exists() && is_active("xendomains.service") {
+        return Err(SetupError::state(
+            "starting libvirtd would stop xendomains, and with it the Xen guests",
+            "Guests of xl need no libvirt. To use libvirt, disable xendomains and reboot",
+        ));
+    }
+    if host.paths.at("/usr/sbin/virtqemud").exists() && is_active("virtqemud.socket") {
+        return Err(SetupError::state(
+            "this host uses libvirt's modular daemons, and Hafen sets up only libvirtd",
+            "Switch it to libvirtd",
+        ));
+    }
+    Ok(())
+}
+
+/// Whether libvirt-guests can be stopped by hand.
+pub(super) fn guests_unit_is_unguarded(host: &Host) -> bool {
+    has_systemd(host) && !host.paths.at(GUESTS_DROP_IN.0).exists()
+}
+
+/// Sets the units up. With `tls`, libvirtd listens after its next restart.
+pub(super) fn set_units(host: &Host, tls: bool) -> Result<(), SetupError> {
+    if !has_systemd(host) {
+        return Ok(());
+    }
+    // Whoever masked the socket runs libvirtd with --listen.
+    let unit = fs::read_link(host.paths.at("/etc/systemd/system").join(TLS_SOCKET));
+    let tls = tls && !unit.is_ok_and(|target| target == Path::new("/dev/null"));
+    for (path, text) in [GUESTS_DROP_IN].into_iter().chain(tls.then_some(TLS_DROP_IN)) {
+        disk::write_whole(&host.paths.at(path), text.as_bytes(), 0o644)?;
+    }
+    if tls {
+        systemctl(&["enable", "--no-reload", TLS_SOCKET])?;
+        if !is_active(TLS_SOCKET) {
+            plan_restart(&host.paths)?;
+        }
+    }
+    systemctl(&["daemon-reload"])
+}
+
+/// Takes [`set_units`] back. With `keep_tls`, the socket stays for the user's own certificates.
+pub(super) fn restore_units(host: &Host, keep_tls: bool) -> Result<(), SetupError> {
+    if !has_systemd(host) {
+        return Ok(());
+    }
+    if !keep_tls && is_installed(&host.paths) && host.paths.at(TLS_DROP_IN.0).exists() {
+        systemctl(&["disable", "--now", "--no-reload", TLS_SOCKET])?;
+    }
+    for (path, _) in [GUESTS_DROP_IN, TLS_DROP_IN] {
+        disk::remove(&host.paths.at(path))?;
+    }
+    systemctl(&["daemon-reload"])?;
+    // A libvirtd that failed with our settings has reached its start limit. One that is not loaded needs no reset.
+    let _ = systemctl(&["reset-failed", "libvirtd*"]);
+    Ok(())
+}
+
+pub(super) fn plan_restart(paths: &Paths) -> Result<(), SetupError> {
+    disk::write_whole(&paths.at(RESTART_DUE), b"", 0o600)
+}
+
+pub(super) fn restart_is_due(paths: &Paths) -> bool {
+    paths.at(RESTART_DUE).exists()
+}
+
+pub(super) fn restart(host: &Host) -> Result<(), SetupError> {
+    must_be_safe_to_start(host)?;
+    host.services.restart(Service::Libvirt)?;
+    disk::remove(&host.paths.at(RESTART_DUE))
+}
+
+/// The running QEMU guests, each with whether it has a job that a restart would break, such as a migration or a backup.
+pub(super) fn running_guests(paths: &Paths) -> Vec<(String, bool)> {
+    let guest = |entry: fs::DirEntry| {
+        let name = entry.file_name().to_str()?.strip_suffix(".xml")?.to_owned();
+        let status = fs::read_to_string(entry.path()).ok()?;
+        let job = status.split_once(" async='");
+        Some((name, job.is_some_and(|(_, job)| !job.starts_with("none'"))))
+    };
+    fs::read_dir(paths.at("/run/libvirt/qemu")).into_iter().flatten().flatten().filter_map(guest).collect()
+}

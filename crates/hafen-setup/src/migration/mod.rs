@@ -1,0 +1,308 @@
+//! What libvirt needs on the hosts of a cluster: the TLS channel for live migration, keepalive, and leases.
+//!
+//! Hafen stores nothing of its own for this. The certificates follow from the cluster's key and corosync.conf, and the settings are
+//! marked in libvirt's files. So each host sets itself up, and any step can be repeated.
+
+mod certificates;
+mod conf_file;
+mod facts;
+mod guests;
+mod handshake;
+mod here;
+mod leases;
+mod libvirtd;
+mod settings;
+
+use std::collections::BTreeMap;
+use std::thread;
+use std::time::Duration;
+
+use hafen_cib::Cib;
+use serde::{Deserialize, Serialize};
+
+pub use facts::{LibvirtFacts, VmFacts};
+pub use guests::Guest;
+pub use here::{Outcome, close, follow};
+pub use leases::LockTest;
+
+use crate::change::ask_all;
+use crate::corosync_conf::NodeEntry;
+use crate::request::{PeerReply, PeerRequest};
+use crate::{Host, SetupError};
+
+/// How long a host may take to set itself up. It restarts libvirtd.
+const SETUP_TIMEOUT: Duration = Duration::from_secs(240);
+/// How long a host may take for any other answer.
+const ASK_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// What to do about leases.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Leases {
+    /// Keep what the cluster has.
+    #[default]
+    Keep,
+    /// Turn them off.
+    Off,
+    /// Keep them in this shared folder.
+    In(String),
+}
+
+/// The options of `hafen vm setup`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Options {
+    /// What to do about leases.
+    pub leases: Leases,
+    /// Whether certificates and TLS settings that are not Hafen's are put aside.
+    pub replace_tls: bool,
+}
+
+/// What one host asks another about virtual machines.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Question {
+    /// Set libvirt up.
+    SetUp(Options),
+    /// Bring your certificates up to date.
+    Refresh,
+    /// Tell your facts.
+    Facts {
+        /// The guests to look at.
+        guests: Vec<Guest>,
+        /// The hosts to which the channel is tried.
+        targets: Vec<String>,
+    },
+    /// Do you see my lock?
+    Lock(LockTest),
+}
+
+/// Answers by the name of the host.
+pub type ByHost<T> = BTreeMap<String, Result<T, SetupError>>;
+
+/// Answers for this host.
+pub(crate) fn answer(host: &Host, question: &Question) -> Result<PeerReply, SetupError> {
+    match question {
+        Question::SetUp(options) => here::set_up(host, options).map(PeerReply::VmSetUp),
+        Question::Refresh => here::refresh(host).map(PeerReply::VmSetUp),
+        Question::Facts { guests, targets } => {
+            facts::gather(host, guests, targets).map(|facts| PeerReply::VmFacts(Box::new(facts)))
+        }
+        Question::Lock(test) => test.look(host).map(|()| PeerReply::Done),
+    }
+}
+
+/// Asks these hosts at the same time. This host may be among them.
+fn ask(host: &Host, nodes: &[NodeEntry], question: &Question) -> Result<ByHost<PeerReply>, SetupError> {
+    let others: Vec<NodeEntry> = nodes.iter().filter(|node| node.name != host.name).cloned().collect();
+    let restarts = matches!(question, Question::SetUp(_) | Question::Refresh);
+    let timeout = if restarts { SETUP_TIMEOUT } else { ASK_TIMEOUT };
+    let (credentials, request) = (host.credentials()?, PeerRequest::Vm { question: question.clone() });
+    let (mut theirs, mut own) = (ByHost::new(), None);
+    thread::scope(|scope| {
+        scope.spawn(|| theirs = ask_all(host, &credentials, &others, &request, timeout));
+        own = (others.len() < nodes.len()).then(|| (host.name.clone(), answer(host, question)));
+    });
+    for (name, reply) in &mut theirs {
+        if reply.as_ref().is_err_and(|error| error.to_string().contains("is not understood")) {
+            *reply =
+                Err(SetupError::state(format!("{name} {TOO_OLD}"), "Upgrade it, then run 'hafen vm setup'"));
+        }
+    }
+    theirs.extend(own);
+    Ok(theirs)
+}
+
+const TOO_OLD: &str = "runs a release of Hafen without the agents for libvirt and Xen";
+
+fn picked<T>(replies: ByHost<PeerReply>, pick: impl Fn(PeerReply) -> Option<T>) -> ByHost<T> {
+    let wrong = || SetupError::state("unexpected answer", "Use the same version of hafen on all hosts");
+    let one = |reply| pick(reply).ok_or_else(wrong);
+    replies.into_iter().map(|(name, reply)| (name, reply.and_then(one))).collect()
+}
+
+fn outcomes(replies: ByHost<PeerReply>) -> ByHost<Outcome> {
+    picked(replies, |reply| if let PeerReply::VmSetUp(outcome) = reply { Some(outcome) } else { None })
+}
+
+fn facts_of(
+    host: &Host,
+    nodes: &[NodeEntry],
+    guests: Vec<Guest>,
+    targets: Vec<String>,
+) -> Result<ByHost<VmFacts>, SetupError> {
+    let replies = ask(host, nodes, &Question::Facts { guests, targets })?;
+    Ok(picked(replies, |reply| if let PeerReply::VmFacts(facts) = reply { Some(*facts) } else { None }))
+}
+
+/// What the hosts say about libvirt and Xen.
+#[derive(Debug, Clone, Default)]
+pub struct Survey {
+    /// The hosts that answered.
+    pub hosts: BTreeMap<String, VmFacts>,
+    /// Why the others did not.
+    pub unknown: BTreeMap<String, String>,
+    /// Why the folder for leases does not protect guests.
+    pub lease_fault: Option<String>,
+}
+
+impl Survey {
+    fn of(answers: ByHost<VmFacts>) -> Self {
+        let mut survey = Self::default();
+        for (name, answer) in answers {
+            match answer {
+                Ok(facts) => drop(survey.hosts.insert(name, facts)),
+                Err(error) => drop(survey.unknown.insert(name, error.to_string())),
+            }
+        }
+        survey
+    }
+
+    /// Asks these hosts. Each of them tries the channel to all of them.
+    ///
+    /// # Errors
+    /// When this host has no certificates of the cluster.
+    pub fn take(host: &Host, nodes: &[NodeEntry], cib: Option<&Cib>) -> Result<Self, SetupError> {
+        let targets = nodes.iter().map(|node| node.name.clone()).collect();
+        let mut survey = Self::of(facts_of(host, nodes, cib.map(guests::of).unwrap_or_default(), targets)?);
+        let own = survey.libvirt(&host.name).and_then(|facts| facts.leases.clone());
+        survey.lease_fault = own
+            .and_then(|folder| leases::prove(host, &survey.with_libvirt(nodes), &folder).err())
+            .map(|error| error.to_string());
+        Ok(survey)
+    }
+
+    /// The libvirt of a host.
+    pub fn libvirt(&self, name: &str) -> Option<&LibvirtFacts> {
+        self.hosts.get(name)?.libvirt.as_ref()
+    }
+
+    /// The hosts that have libvirt.
+    pub fn libvirts(&self) -> impl Iterator<Item = (&String, &LibvirtFacts)> {
+        self.hosts.iter().filter_map(|(name, facts)| Some((name, facts.libvirt.as_ref()?)))
+    }
+
+    fn with_libvirt(&self, nodes: &[NodeEntry]) -> Vec<NodeEntry> {
+        nodes.iter().filter(|node| self.libvirt(&node.name).is_some()).cloned().collect()
+    }
+
+    /// Where the channel does not work, one sentence for each target and reason.
+    pub fn broken_channels(&self) -> Vec<String> {
+        let missing = self.libvirts().filter(|(_, facts)| !facts.has_certificates);
+        let missing: Vec<&str> = missing.map(|(name, _)| name.as_str()).collect();
+        let mut sources: BTreeMap<(&str, &str), Vec<&str>> = BTreeMap::new();
+        for (from, facts) in self.libvirts() {
+            for (to, why) in &facts.unreachable {
+                if self.libvirt(to).is_some_and(|facts| facts.has_certificates) {
+                    sources.entry((to, why)).or_default().push(from);
+                }
+            }
+        }
+        let failed = sources.iter().map(|((to, why), from)| {
+            format!("the migration channel from {} to {to} fails: {why}", from.join(", "))
+        });
+        let missing = (!missing.is_empty())
+            .then(|| format!("the migration channel is not set up on {}", missing.join(", ")));
+        missing.into_iter().chain(failed).collect()
+    }
+
+    /// The folder for leases that the hosts have, if any.
+    fn lease_folder(&self) -> Result<Option<String>, SetupError> {
+        let mut folders = self.libvirts().filter_map(|(_, facts)| facts.leases.clone());
+        let first = folders.next();
+        if folders.any(|other| Some(other) != first) {
+            return Err(SetupError::conflict(
+                "the hosts keep their leases in different folders",
+                "Choose one with 'hafen vm setup --leases FOLDER'",
+            ));
+        }
+        Ok(first)
+    }
+}
+
+/// `hafen vm setup`: sets libvirt up on all hosts that answer.
+///
+/// # Errors
+/// When leases are to change and a host does not answer, or when they would not work. Nothing is changed then.
+pub fn set_up_all(host: &Host, options: &Options) -> Result<ByHost<Outcome>, SetupError> {
+    let nodes = host.corosync_conf()?.nodes();
+    let survey = Survey::of(facts_of(host, &nodes, Vec::new(), Vec::new())?);
+    let mut options = options.clone();
+    if options.leases == Leases::Keep {
+        options.leases = survey.lease_folder()?.map_or(Leases::Keep, Leases::In);
+    } else if let Some(why) = survey.unknown.values().next() {
+        return Err(SetupError::unreachable(
+            format!("leases change on all hosts or on none: {why}"),
+            "Nothing was changed",
+        ));
+    }
+    if let Leases::In(folder) = &options.leases {
+        for (name, facts) in survey.libvirts() {
+            leases::must_be_possible(name, facts)?;
+        }
+        leases::prove(host, &survey.with_libvirt(&nodes), folder)?;
+    }
+    Ok(outcomes(ask(host, &nodes, &Question::SetUp(options))?))
+}
+
+/// Sets libvirt up on a host that begins or joins a cluster. Returns warnings, since libvirt must not fail either command.
+pub fn set_up_new_host(host: &Host) -> Vec<String> {
+    if !libvirtd::is_installed(&host.paths) {
+        return Vec::new();
+    }
+    let mut notes = Vec::new();
+    let leases = inherited_leases(host).unwrap_or_else(|error| {
+        notes.push(format!("this host has no leases yet: {error}. Then run 'hafen vm setup'"));
+        Leases::Keep
+    });
+    match here::set_up(host, &Options { leases, replace_tls: false }) {
+        Ok(outcome) => notes.extend(outcome.notes),
+        Err(error) => notes
+            .push(format!("libvirt is not set up for live migration: {error}. Then run 'hafen vm setup'")),
+    }
+    notes
+}
+
+fn inherited_leases(host: &Host) -> Result<Leases, SetupError> {
+    let nodes = host.corosync_conf()?.nodes();
+    let survey = Survey::of(facts_of(host, &nodes, Vec::new(), Vec::new())?);
+    let (Some(folder), Some(own)) = (survey.lease_folder()?, survey.libvirt(&host.name)) else {
+        return Ok(Leases::Keep);
+    };
+    leases::must_be_possible(&host.name, own)?;
+    leases::prove(host, &survey.with_libvirt(&nodes), &folder)?;
+    Ok(Leases::In(folder))
+}
+
+/// Has all hosts update their certificates after the cluster's key, hosts or addresses changed. Returns warnings.
+///
+/// Each daemon does the same within seconds ([`follow`]), so hosts that are not reached are left to it.
+pub fn refresh_all(host: &Host) -> Vec<String> {
+    if !certificates::are_installed(&host.paths) {
+        return Vec::new();
+    }
+    let replies = host.corosync_conf().and_then(|conf| ask(host, &conf.nodes(), &Question::Refresh));
+    let mut notes = Vec::new();
+    for (name, outcome) in outcomes(replies.unwrap_or_default()) {
+        match outcome {
+            Ok(outcome) => notes.extend(outcome.notes.iter().map(|note| format!("{name}: {note}"))),
+            Err(error) if error.to_string().contains(TOO_OLD) => {}
+            Err(error) => notes.push(format!("libvirt on {name} still has its old certificates: {error}")),
+        }
+    }
+    notes
+}
+
+/// Does work that may hang on shared storage. The thread of work that hangs ends by itself.
+fn in_time<T: Send + 'static>(
+    what: &str,
+    work: impl FnOnce() -> Result<T, SetupError> + Send + 'static,
+) -> Result<T, SetupError> {
+    const TIMEOUT: Duration = Duration::from_secs(25);
+    let (sender, receiver) = std::sync::mpsc::channel();
+    thread::spawn(move || drop(sender.send(work())));
+    receiver.recv_timeout(TIMEOUT).unwrap_or_else(|_| {
+        let what = format!("{what} took more than {} s", TIMEOUT.as_secs());
+        Err(SetupError::unreachable(what, "Check whether the shared storage hangs"))
+    })
+}
