@@ -269,6 +269,7 @@ impl From<Failure> for Failed {
             | Failure::WouldLeave { .. }
             | Failure::WouldNotArrive { .. }
             | Failure::NoRestart { .. }
+            | Failure::NotAdopted { .. }
             | Failure::NothingToUndo => Failed::new(CrmExit::Error, failure.to_string()),
             Failure::TooLate | Failure::NoTime(_) | Failure::NoMachine(_) | Failure::NotPrimitive(_) => {
                 Failed::usage(failure.to_string())

@@ -286,6 +286,19 @@ pub(crate) enum VmCommand {
     /// Hafen or switch over from Pacemaker. It restarts libvirtd where something changed. Guests keep running.
     #[command(after_help = "Examples:\n  hafen vm setup\n  hafen vm setup --leases /srv/shared/leases")]
     Setup(VmSetup),
+    /// Change a virtual machine to Hafen's own agent while it runs
+    ///
+    /// ocf:heartbeat:VirtualDomain becomes ocf:hafen:libvirt, and ocf:heartbeat:Xen becomes ocf:hafen:xen. All machines
+    /// of a template change together. They and what depends on them are in maintenance meanwhile. If the command is
+    /// interrupted, run it again.
+    #[command(after_help = "Example:\n  hafen vm adopt vm1")]
+    Adopt {
+        /// Name
+        vm: String,
+        /// Remove the parameters that the new agent does not have
+        #[arg(long)]
+        drop_parameters: bool,
+    },
     /// List all virtual machines and their hosts
     List,
     /// Start a virtual machine

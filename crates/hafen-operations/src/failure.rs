@@ -102,6 +102,14 @@ pub enum Failure {
         /// Why.
         why: &'static str,
     },
+    /// A virtual machine cannot change to Hafen's agent.
+    #[error("{resource} is not adopted: {why}")]
+    NotAdopted {
+        /// The resource.
+        resource: String,
+        /// Why.
+        why: String,
+    },
     /// A text that names no time.
     #[error("{0}")]
     NoTime(String),

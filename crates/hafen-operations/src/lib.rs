@@ -5,6 +5,7 @@
 //! What an operation would lead to, a draft tells: [`Cluster::forecast`].
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
+mod adopt;
 pub mod alerts;
 mod attributes;
 mod cluster;
@@ -32,6 +33,7 @@ mod together;
 mod validity;
 mod values;
 
+pub use adopt::adoption;
 pub use attributes::{Attribute, Holder, Host, Scope};
 pub use cluster::{Cluster, read_text, valid_cib};
 pub use commit::merged;

@@ -26,6 +26,7 @@ mod switch_over;
 mod text;
 mod token;
 mod vm;
+mod vm_adopt;
 mod vm_setup;
 
 use std::process::ExitCode;

@@ -20,6 +20,10 @@ pub(super) fn run(command: VmCommand, connection: &Connection) -> anyhow::Result
     match command {
         VmCommand::Create(options) => create(&options, connection)?,
         VmCommand::Setup(arguments) => return super::vm_setup::run(arguments),
+        VmCommand::Adopt { vm, drop_parameters } => {
+            let mut cluster = cluster_of(&vm, connection, &format!("vm adopt {vm}"))?;
+            super::vm_adopt::run(&mut cluster, &vm, drop_parameters)?;
+        }
         VmCommand::List => list(connection)?,
         VmCommand::Start { vm } => switch(&vm, Switch::Start, "start", connection)?,
         VmCommand::Stop { vm } => switch(&vm, Switch::Stop, "stop", connection)?,

@@ -2,6 +2,7 @@
 
 use std::process::ExitCode;
 
+use hafen_setup::SetupError;
 use hafen_setup::migration::{self, Leases, Options, Outcome, Survey};
 
 use super::setup::this_host;
@@ -27,11 +28,11 @@ pub(super) fn run(arguments: VmSetup) -> anyhow::Result<ExitCode> {
     let survey = Survey::take(&host, &nodes, None)?;
     problems.extend(survey.broken_channels());
     problems.extend(survey.unknown.into_values());
-    anyhow::ensure!(
-        problems.is_empty(),
-        "{}\nFix this, then run 'hafen vm setup' again",
-        problems.join("\n")
-    );
+    if !problems.is_empty() {
+        return Err(
+            SetupError::state(problems.join("\n"), "After the fix, run 'hafen vm setup' again").into()
+        );
+    }
     if !nodes.is_empty() {
         outln!("The migration channel works.");
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_cib::Cib;
 use hafen_scheduler::explain::names;
-use hafen_vm::{VirtualMachine, VmAgent, virtual_machines};
+use hafen_vm::{Adoption, VirtualMachine, VmAgent, virtual_machines};
 
 use super::{Level, Lines, Situation, Topic};
 use crate::migration::{LibvirtFacts, Survey};
@@ -139,6 +139,10 @@ fn agents(survey: &Survey, cib: &Cib, migrating: &[VirtualMachine], lines: &mut 
     let ids = |is: &dyn Fn(&VirtualMachine) -> bool| -> Vec<String> {
         migrating.iter().filter(|machine| is(machine)).map(|machine| machine.id.clone()).collect()
     };
+    for vm in Adoption::unfinished(cib) {
+        let what = format!("the adoption of {vm} is not complete, so it is in maintenance");
+        lines.warning(Topic::Machines, what, format!("Run `hafen vm adopt {vm}`"));
+    }
     let old = ids(&|machine| machine.agent == VmAgent::VirtualDomain);
     if let Some(first) = old.first() {
         lines.warning(

@@ -16,6 +16,8 @@ use crate::{Host, Paths, SetupError};
 pub struct VmFacts {
     /// Its libvirt, if that is installed.
     pub libvirt: Option<LibvirtFacts>,
+    /// The agents of the provider `hafen` that are installed.
+    pub agents: Vec<String>,
     /// The resources that libvirtd starts at boot.
     pub autostart: Vec<String>,
     /// The resources that are guests of libvirt's Xen driver.
@@ -62,11 +64,20 @@ pub(super) fn gather(host: &Host, guests: &[Guest], targets: &[String]) -> Resul
         let pv = Some(ids(Guest::is_pv)).filter(|pv| !pv.is_empty() && lacks_shadow_paging(&host));
         Ok(VmFacts {
             libvirt,
+            agents: agents(&host.paths),
             autostart: ids(|guest, paths| guest.autostart(paths).is_some()),
             libvirt_xen: ids(Guest::is_libvirt_xen),
             immovable_pv: pv.unwrap_or_default(),
         })
     })
+}
+
+fn agents(paths: &Paths) -> Vec<String> {
+    let entries = fs::read_dir(paths.at("/usr/lib/ocf/resource.d/hafen")).into_iter().flatten().flatten();
+    entries
+        .filter(|entry| entry.path().exists())
+        .filter_map(|entry| entry.file_name().into_string().ok())
+        .collect()
 }
 
 /// Xen needs shadow paging to track the memory that a PV guest writes.
