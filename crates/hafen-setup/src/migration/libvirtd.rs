@@ -1,14 +1,18 @@
 //! libvirt's services. Guests keep running through all that is done here.
 
 use std::fs;
+use std::os::unix::net::UnixStream;
 use std::path::Path;
-use std::time::Duration;
+use std::thread;
+use std::time::{Duration, Instant};
 
 use super::settings::LIBVIRTD_CONF;
 use crate::services::{self, Manager, Service};
 use crate::{Host, Paths, SetupError, disk};
 
 const SYSTEMCTL_TIMEOUT: Duration = Duration::from_secs(90);
+const READY_TIMEOUT: Duration = Duration::from_secs(30);
+const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 const TLS_SOCKET: &str = "libvirtd-tls.socket";
 /// Exists from before a file is changed until libvirtd was restarted.
 const RESTART_DUE: &str = "/run/hafen/libvirt-restart-due";
@@ -111,7 +115,17 @@ pub(super) fn restart_is_due(paths: &Paths) -> bool {
 
 pub(super) fn restart(host: &Host) -> Result<(), SetupError> {
     must_be_safe_to_start(host)?;
+    let socket = host.paths.at("/run/libvirt/libvirt-sock");
+    // systemd waits until libvirtd is ready. Another service manager may not.
+    let waits = !has_systemd(host) && socket.exists();
     host.services.restart(Service::Libvirt)?;
+    let end = Instant::now() + READY_TIMEOUT;
+    while waits && UnixStream::connect(&socket).is_err() {
+        if Instant::now() >= end {
+            return Err(SetupError::state("libvirtd did not come back after its restart", "Look at its log"));
+        }
+        thread::sleep(LOOK_INTERVAL);
+    }
     disk::remove(&host.paths.at(RESTART_DUE))
 }
 
