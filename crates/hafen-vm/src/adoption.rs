@@ -34,8 +34,8 @@ pub struct Adoption {
     pub is_rewritten: bool,
     /// The parameters without an equivalent, as `name=value`. They are removed.
     pub dropped: Vec<String>,
-    /// The pairs that change: to this `uri`, or else they are removed.
-    pairs: Vec<(NodeId, Option<&'static str>)>,
+    /// The pairs that change: to this name and value, or else they are removed.
+    pairs: Vec<(NodeId, Option<[&'static str; 2]>)>,
 }
 
 /// Why a resource cannot be adopted.
@@ -118,13 +118,14 @@ impl Adoption {
         for pair in ours.into_iter().flat_map(parameters) {
             let said = |key| pair.attribute(key).or(resolved(pair).attribute(key)).unwrap_or_default();
             let (name, value) = (said("name"), said("value"));
-            let uri = match (name, value) {
+            let new = match (name, value) {
                 ("migration_transport", "tls" | "ssh") | ("OCF_CHECK_LEVEL", _) => continue,
                 _ if SAME.contains(&name) || self.pairs.iter().any(|(node, _)| *node == pair.node()) => {
                     continue;
                 }
-                ("hypervisor", "qemu:///system") => Some("qemu:///system"),
-                ("hypervisor", "xen:///" | "xen:///system") => Some("xen:///system"),
+                ("hypervisor", "qemu:///system") => Some(["uri", "qemu:///system"]),
+                ("hypervisor", "xen:///" | "xen:///system") => Some(["uri", "xen:///system"]),
+                ("migrate_options", "--unsafe") => Some(["assume_shared_storage", "true"]),
                 (_, "") => None,
                 ("hypervisor", _) => return Err(AdoptionError::Hypervisor(value.to_owned())),
                 _ => {
@@ -135,7 +136,7 @@ impl Adoption {
             if pair.id().is_none() || shared.contains(&pair.id()) {
                 return Err(AdoptionError::Shared(name.to_owned()));
             }
-            self.pairs.push((pair.node(), uri));
+            self.pairs.push((pair.node(), new));
         }
         Ok(())
     }
@@ -147,10 +148,10 @@ impl Adoption {
         let document = cib.document_mut();
         document.set_attribute(holder, "provider", "hafen");
         document.set_attribute(holder, "type", self.agent_type());
-        for (pair, uri) in &self.pairs {
-            if let Some(uri) = uri {
-                document.set_attribute(*pair, "name", "uri");
-                document.set_attribute(*pair, "value", uri);
+        for (pair, new) in &self.pairs {
+            if let Some([name, value]) = new {
+                document.set_attribute(*pair, "name", name);
+                document.set_attribute(*pair, "value", value);
             } else {
                 document.remove(*pair);
             }
