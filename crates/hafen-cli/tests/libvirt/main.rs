@@ -2,6 +2,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests of a shell")]
 
 mod broken;
+mod figures;
 mod life;
 mod stand;
 #[path = "../support/mod.rs"]
@@ -22,6 +23,16 @@ fn agent_killed_in_transfer() {
 #[test]
 fn target_libvirtd_hangs_in_hand_over() {
     broken::target_libvirtd_hangs();
+}
+
+#[test]
+fn full_figures_of_pause_and_recovery() {
+    figures::pause_and_recovery();
+}
+
+#[test]
+fn full_figures_of_monitors() {
+    figures::cost_of_monitors();
 }
 
 #[test]

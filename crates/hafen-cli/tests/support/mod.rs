@@ -57,8 +57,10 @@ impl Place {
     }
 }
 
+/// `HAFEN_PROGRAM` names another executable than that of the tests, such as a release build.
 pub(crate) fn up(place: &Place, spec: LabSpec) -> (Lab, Lease) {
-    hafen_lab::up_leased(&place.layout(), spec, Path::new(EXECUTABLE)).expect("the lab comes up")
+    let program = std::env::var("HAFEN_PROGRAM").unwrap_or_else(|_| EXECUTABLE.to_owned());
+    hafen_lab::up_leased(&place.layout(), spec, Path::new(&program)).expect("the lab comes up")
 }
 
 pub(crate) fn hosts(count: u32) -> LabSpec {

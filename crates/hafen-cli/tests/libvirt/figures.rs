@@ -1,0 +1,121 @@
+//! `./dev bench vm`.
+
+use std::fs;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use crate::stand::{Stand, until};
+
+/// Each is a migration there and back, in both ways.
+const ROUNDS: usize = 5;
+const MONITORED: u32 = 30;
+const WINDOW_SECONDS: u32 = 60;
+const DOWNTIME_MS: u32 = 100;
+
+/// The longest time between two heartbeats while something is done, in seconds. The guest's own clock stands still in a pause.
+fn longest_gap(stand: &Stand, work: impl FnOnce()) -> f64 {
+    let serial = stand.lab.layout().guest_serial("vm1");
+    let (working, ended) = std::sync::mpsc::channel::<()>();
+    let watcher = thread::spawn(move || {
+        let (mut size, mut since, mut longest) = (0, Instant::now(), Duration::ZERO);
+        while ended.recv_timeout(Duration::from_millis(2)) == Err(std::sync::mpsc::RecvTimeoutError::Timeout)
+        {
+            let now = fs::metadata(&serial).map_or(0, |file| file.len());
+            if now != size {
+                (size, longest, since) = (now, longest.max(since.elapsed()), Instant::now());
+            }
+        }
+        longest.as_secs_f64()
+    });
+    work();
+    let count = stand.history().count();
+    until("vm1 beats", || stand.history().count() > count + 1);
+    drop(working);
+    watcher.join().expect("a gap")
+}
+
+fn median(what: &str, mut values: Vec<f64>) -> f64 {
+    values.sort_by(f64::total_cmp);
+    let median = values[values.len() / 2];
+    println!("{what}: median {median:.3} s, {:.3} to {:.3}", values[0], values[values.len() - 1]);
+    median
+}
+
+pub(crate) fn pause_and_recovery() -> Option<()> {
+    let stand = Stand::cluster(2)?;
+    let config = stand.define(1, |xml| xml.replace("interval=0.5", "interval=0.02"));
+    stand.add(1, &config, &format!("migration_downtime={DOWNTIME_MS}"));
+    stand.runs_on("host1", 1);
+    let (mut ours, mut by_hand) = (Vec::new(), Vec::new());
+    let ways = [("host1", "host2"), ("host2", "host1")];
+    for _ in 0..ROUNDS {
+        for (from, to) in ways {
+            ours.push(longest_gap(&stand, || {
+                drop(stand.run(from, &format!("hafen vm migrate vm1 {to} && crm_resource --wait")))
+            }));
+            stand.runs_on(to, 1);
+        }
+        stand.run("host1", "hafen crm resource maintenance vm1 on && crm_resource --wait");
+        for (from, to) in ways {
+            stand.run(from, &format!("virsh migrate-setmaxdowntime vm1 {DOWNTIME_MS}"));
+            by_hand.push(longest_gap(&stand, || {
+                stand.run(from, &format!("virsh migrate --live --p2p --tls --unsafe --auto-converge --suspend vm1 qemu+tls://{to}/system"));
+                stand.run(to, "virsh resume vm1");
+            }));
+        }
+        stand.run("host1", "hafen crm resource maintenance vm1 off && crm_resource --wait");
+    }
+    let (ours, by_hand) = (median("pause with Hafen", ours), median("pause with virsh", by_hand));
+    println!("Hafen against virsh: {:+.3} s, ratio {:.2}", ours - by_hand, ours / by_hand);
+
+    stand.run("host1", "hafen vm migrate vm1 --clear");
+    stand.runs_on("host1", 1);
+    let (before, killed) = (stand.history(), Instant::now());
+    stand.lab.power().off("host1").expect("off");
+    until("QEMU runs", || !stand.processes("host2", &["guest=vm1,"]).is_empty());
+    let started = killed.elapsed().as_secs_f64();
+    until("vm1 beats", || stand.history().boot() != before.boot());
+    println!(
+        "host killed: QEMU runs after {started:.1} s, the guest after {:.1} s",
+        killed.elapsed().as_secs_f64()
+    );
+    stand.runs_on("host2", 2);
+    Some(())
+}
+
+/// The share of a core, in percent, of Hafen's daemon, its executor with the agents, and libvirtd.
+fn cpu_percent(stand: &Stand) -> [f64; 3] {
+    let ticks = || {
+        [&["hafen", "daemon"][..], &["hafen", "executor"], &["libvirtd"]].map(|words| {
+            let stat = fs::read_to_string(format!("/proc/{}/stat", stand.processes("host1", words)[0]))
+                .expect("read");
+            // User and system time, its own and that of its children, in hundredths of a second.
+            let times = stat.rsplit(") ").next().expect("fields").split(' ').skip(11).take(4);
+            times.map(|time| time.parse::<f64>().expect("a number")).sum::<f64>()
+        })
+    };
+    let before = ticks();
+    thread::sleep(Duration::from_secs(WINDOW_SECONDS.into()));
+    let after = ticks();
+    [0, 1, 2].map(|part| (after[part] - before[part]) / f64::from(WINDOW_SECONDS))
+}
+
+pub(crate) fn cost_of_monitors() -> Option<()> {
+    let stand = Stand::cluster(2)?;
+    stand.run("host1", "crm_resource --wait");
+    let idle = cpu_percent(&stand);
+    let empty = "<domain type='qemu'><name>NAME</name><memory unit='MiB'>16</memory><os><type>hvm</type></os></domain>";
+    for number in 1..=MONITORED {
+        stand.add(number, &stand.define(number, |_| empty.to_owned()), "");
+    }
+    stand.run("host1", "crm_resource --wait");
+    let busy = cpu_percent(&stand);
+    assert_eq!(stand.processes("host1", &["guest=vm"]).len(), MONITORED as usize);
+    assert_eq!(stand.status("host1").failures, Vec::<String>::new());
+    println!(
+        "% of a core for daemon, executor with agents, libvirtd: {idle:.2?} without VMs, {busy:.2?} with them"
+    );
+    let more = busy.iter().sum::<f64>() - idle.iter().sum::<f64>();
+    println!("{MONITORED} VMs, each monitored every 10 s: {more:.2} % of a core");
+    Some(())
+}
