@@ -51,11 +51,11 @@ pub(crate) fn pause_and_recovery() -> Option<()> {
     for _ in 0..ROUNDS {
         for (from, to) in ways {
             ours.push(longest_gap(&stand, || {
-                drop(stand.run(from, &format!("hafen vm migrate vm1 {to} && crm_resource --wait")))
+                drop(stand.run(from, &format!("hafen vm migrate vm1 {to} && hafen crm_resource --wait")))
             }));
             stand.runs_on(to, 1);
         }
-        stand.run("host1", "hafen crm resource maintenance vm1 on && crm_resource --wait");
+        stand.run("host1", "hafen crm resource maintenance vm1 on && hafen crm_resource --wait");
         for (from, to) in ways {
             stand.run(from, &format!("virsh migrate-setmaxdowntime vm1 {DOWNTIME_MS}"));
             by_hand.push(longest_gap(&stand, || {
@@ -63,7 +63,7 @@ pub(crate) fn pause_and_recovery() -> Option<()> {
                 stand.run(to, "virsh resume vm1");
             }));
         }
-        stand.run("host1", "hafen crm resource maintenance vm1 off && crm_resource --wait");
+        stand.run("host1", "hafen crm resource maintenance vm1 off && hafen crm_resource --wait");
     }
     let (ours, by_hand) = (median("pause with Hafen", ours), median("pause with virsh", by_hand));
     println!("Hafen against virsh: {:+.3} s, ratio {:.2}", ours - by_hand, ours / by_hand);
@@ -102,13 +102,13 @@ fn cpu_percent(stand: &Stand) -> [f64; 3] {
 
 pub(crate) fn cost_of_monitors() -> Option<()> {
     let stand = Stand::cluster(2)?;
-    stand.run("host1", "crm_resource --wait");
+    stand.run("host1", "hafen crm_resource --wait");
     let idle = cpu_percent(&stand);
     let empty = "<domain type='qemu'><name>NAME</name><memory unit='MiB'>16</memory><os><type>hvm</type></os></domain>";
     for number in 1..=MONITORED {
         stand.add(number, &stand.define(number, |_| empty.to_owned()), "");
     }
-    stand.run("host1", "crm_resource --wait");
+    stand.run("host1", "hafen crm_resource --wait");
     let busy = cpu_percent(&stand);
     assert_eq!(stand.processes("host1", &["guest=vm"]).len(), MONITORED as usize);
     assert_eq!(stand.status("host1").failures, Vec::<String>::new());

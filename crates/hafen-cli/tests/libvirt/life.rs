@@ -26,7 +26,7 @@ pub(crate) fn migrates_and_shuts_down() -> Option<()> {
     stand.run("host1", "hafen vm migrate vm1 host2");
     stand.runs_on("host2", 1);
     // A guest that a user has paused stays paused.
-    stand.run("host2", "virsh suspend vm1 && hafen vm migrate vm1 host1 && crm_resource --wait");
+    stand.run("host2", "virsh suspend vm1 && hafen vm migrate vm1 host1 && hafen crm_resource --wait");
     assert_eq!(stand.state("host1"), "paused (user)");
     stand.run("host1", "virsh resume vm1");
     stand.runs_on("host1", 1);

@@ -238,7 +238,10 @@ impl Node {
             Cause::of_event(text, event)
         };
         match matched {
-            Matched::Unknown if consequence.changed => self.request_replan(position, cause()),
+            Matched::Unknown if consequence.changed => {
+                self.end_unplanned_migration(result);
+                self.request_replan(position, cause());
+            }
             Matched::Failed(_) if consequence.changed => self.planner.step_failed(cause()),
             _ => {}
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use hafen_cib::Cib;
 use hafen_protocol::HostId;
 use hafen_protocol::client::FailedOperation;
-use hafen_protocol::handover::{BrokenMigration, Found, Step};
+use hafen_protocol::handover::{BrokenMigration, Found, Step, is_kept_by};
 use hafen_protocol::message::{Execute, Message, OperationResult};
 use hafen_scheduler::{ActionKind, Plan, schedule};
 
@@ -143,6 +143,21 @@ impl Node {
                     self.order_step(target, "migrate_from", order);
                 }
             }
+        }
+    }
+
+    /// Ends a migration that arrived outside of any plan with the stop on its source. Without that, a plan moves the guest by a restart.
+    pub(super) fn end_unplanned_migration(&mut self, result: &OperationResult) {
+        let order = &result.order;
+        let has_arrived = order.task == "migrate_from" && (result.rc, result.op_status) == (0, 0);
+        if has_arrived
+            && is_kept_by(order.provider.as_deref(), &order.agent)
+            && self.is_coordinator()
+            && let Some(source) =
+                order.meta.get("migrate_source").and_then(|name| self.replica.host_by_name(name))
+            && self.is_ready_for(source, &order.resource)
+        {
+            self.order_step(source, "stop", Execute { meta: BTreeMap::new(), ..order.clone() });
         }
     }
 

@@ -7,7 +7,7 @@ use hafen_protocol::{HostId, MemberId};
 
 use super::fence::{Attempts, OperatorFencing};
 use super::log::Cause;
-use crate::driver::{Driver, Matched, Outcome};
+use crate::driver::{Driver, Matched, Outcome, WaitingFor};
 
 /// Updates of attributes are gathered for so long, in milliseconds, before they are planned for: a plan for each would
 /// keep a large cluster busy with nothing else.
@@ -173,7 +173,10 @@ impl Planner {
     pub(super) fn waiting_for(&self) -> String {
         match (&self.driver, &self.cause) {
             (Some(driver), _) => {
-                let first = driver.explain_waiting().into_iter().next();
+                let first = driver
+                    .explain_waiting()
+                    .into_iter()
+                    .min_by_key(|step| !matches!(step.reason, WaitingFor::Answer { .. }));
                 let step =
                     first.map_or_else(|| "its last steps".to_string(), |waiting| waiting.operation_key);
                 format!("transition {}: {step}", driver.transition())
