@@ -1,7 +1,10 @@
 //! `ocf:hafen:libvirt` with Debian's libvirt and QEMU. A scenario returns nothing where it is skipped.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests of a shell")]
 
+mod adopt;
 mod broken;
+mod channel;
+mod leases;
 mod life;
 mod stand;
 #[path = "../support/mod.rs"]
@@ -22,6 +25,51 @@ fn agent_killed_in_transfer() {
 #[test]
 fn target_libvirtd_hangs_in_hand_over() {
     broken::target_libvirtd_hangs();
+}
+
+#[test]
+fn full_channel_admits_only_the_clusters_hosts() {
+    channel::admits_only_the_clusters_hosts();
+}
+
+#[test]
+fn full_channel_follows_a_removal_and_a_renewal() {
+    channel::follows_a_removal_and_a_renewal();
+}
+
+#[test]
+fn full_channel_restarts_no_libvirtd_in_a_migration() {
+    channel::restarts_no_libvirtd_in_a_migration();
+}
+
+#[test]
+fn full_channel_is_checked_and_repaired() {
+    channel::is_checked_and_repaired();
+}
+
+#[test]
+fn full_leases_on_a_file() {
+    leases::on_a_file();
+}
+
+#[test]
+fn full_leases_on_a_block_device_of_a_host_that_joined_later() {
+    leases::on_a_block_device_of_a_host_that_joined_later();
+}
+
+#[test]
+fn full_adopt_a_running_guest() {
+    adopt::a_running_guest();
+}
+
+#[test]
+fn full_adopt_from_a_template_in_a_group_killed_again_and_again() {
+    adopt::from_a_template_in_a_group_killed_again_and_again();
+}
+
+#[test]
+fn full_adopt_a_guest_that_the_new_agent_misses_is_not_started_again() {
+    adopt::a_guest_that_the_new_agent_misses_is_not_started_again();
 }
 
 #[test]
