@@ -16,6 +16,7 @@ from .common import CACHE, PROJECT, SOURCES, contained, digest, run, say
 SUITES = {"12": "bookworm", "13": "trixie"}
 # What each kind of image has installed.
 KINDS = {
+    "libvirt": ["hafen", "hafen-pacemaker", "libvirt-daemon-system", "libvirt-clients"],
     "bare": [],
     "hafen": ["hafen", "hafen-pacemaker"],
     "pacemaker": ["pacemaker", "pacemaker-cli-utils", "crmsh"],

@@ -52,8 +52,8 @@ class Guide(unittest.TestCase):
         files = [*SOURCES.glob("scenarios/*/steps"), *SOURCES.glob("stands/*")]
         # A reader is asked for the host's name instead.
         steps = {re.sub(r"^until | --yes-host \w+", "", step.text) for file in files for step in scenario.read(file)}
-        for page in GUIDE:
+        for page in [*GUIDE, "migration-setup"]:
             lines = (PROJECT / f"docs/{page}.md").read_text().splitlines()
             commands = [line.strip() for line in lines if scenario.COMMAND.fullmatch(line.strip())]
-            self.assertGreater(len(commands), 5, page)
+            self.assertGreater(len(commands), 5 if page in GUIDE else 1, page)
             self.assertEqual([command for command in commands if command not in steps], [], page)
