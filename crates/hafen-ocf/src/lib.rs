@@ -21,6 +21,7 @@ pub mod qemu;
 pub mod qmp;
 pub mod systemd;
 mod values;
+mod xen;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -30,16 +31,18 @@ pub use outcome::{AgentError, OcfCode};
 /// Before the name of a parameter in the environment.
 pub(crate) const PARAMETER: &str = "OCF_RESKEY_";
 /// The agents by name, as `hafen ocf NAME ACTION` takes them.
-pub const AGENTS: [&str; 6] = ["qemu", "qemu-receiver", "ping", "fence_hafen_lab", "kvm-works", "systemd"];
+pub const AGENTS: [&str; 7] =
+    ["qemu", "qemu-receiver", "ping", "fence_hafen_lab", "kvm-works", "systemd", "xen"];
 
 /// Those that resources can have, as `ocf:hafen:NAME`.
-pub const RESOURCE_AGENTS: [&str; 2] = ["ping", "qemu"];
+pub const RESOURCE_AGENTS: [&str; 3] = ["ping", "qemu", "xen"];
 
 /// What one of [`RESOURCE_AGENTS`] says of itself.
 pub fn metadata(name: &str) -> Option<String> {
     match name {
         "ping" => Some(ping::metadata::XML.to_owned()),
         "qemu" => Some(qemu::metadata::to_xml()),
+        "xen" => Some(xen::metadata::to_xml()),
         _ => None,
     }
 }
@@ -53,6 +56,7 @@ pub fn fault(name: &str, parameters: &BTreeMap<&str, &str>) -> Option<String> {
     let read = match name {
         "ping" => ping::parameters::Parameters::from_variables(variable).map(drop),
         "qemu" => qemu::parameters::Parameters::from_variables(variable).map(drop),
+        "xen" => xen::parameters::Parameters::from_variables(variable).1,
         _ => Ok(()),
     };
     read.err().map(|error| error.reason)
@@ -81,6 +85,7 @@ pub fn main(name: &str, action: &str) -> i32 {
         "ping" => ping::main(action),
         "fence_hafen_lab" => fence_lab::main(action),
         "systemd" => systemd::main(action),
+        "xen" => xen::main(action),
         "kvm-works" => accel::main(Path::new(action)),
         _ => {
             let unknown = AgentError::new(

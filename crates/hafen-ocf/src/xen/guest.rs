@@ -1,0 +1,151 @@
+//! The copies of a guest on this host.
+
+use std::thread;
+use std::time::Duration;
+
+use super::notes::Notes;
+use super::parameters::Parameters;
+use super::watchers::{self, Watcher};
+use super::xl::{Domain, Xl};
+use crate::deadline::Deadline;
+use crate::outcome::AgentError;
+
+/// `xl` appends this to the target's copy until the source has given the guest up.
+const INCOMING: &str = "--incoming";
+/// And this to the source's copy just before it does.
+const MIGRATED_AWAY: &str = "--migratedaway";
+/// Between two calls of `xl` that wait for a change.
+const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The name without what a migration appends.
+pub(super) fn base_name(name: &str) -> &str {
+    name.strip_suffix(INCOMING).or_else(|| name.strip_suffix(MIGRATED_AWAY)).unwrap_or(name)
+}
+
+pub(super) fn pause(deadline: Deadline) {
+    thread::sleep(deadline.left().min(LOOK_INTERVAL));
+}
+
+/// Of several copies, the one that comes first here counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum State {
+    /// Also when a user has paused it.
+    Running,
+    /// The source's copy at the end of a transfer.
+    Suspended,
+    /// Paused, and has never run here: it has arrived, or is being created.
+    Arrived,
+    /// Shut down, crashed or dying.
+    Ended,
+    /// Not handed over. The source may have resumed its own copy.
+    Incoming,
+}
+
+impl State {
+    pub(super) fn of(domain: &Domain) -> Self {
+        let is_incoming = domain.name.ends_with(INCOMING);
+        match domain.flags {
+            _ if is_incoming && !domain.has_run => Self::Incoming,
+            [_, _, _, b's', b's', b'-'] => Self::Suspended,
+            [_, _, b'p', b'-', b'-', b'-'] if !domain.has_run => Self::Arrived,
+            [_, _, _, b'-', b'-', b'-'] => Self::Running,
+            _ => Self::Ended,
+        }
+    }
+}
+
+pub(super) struct Guest<'a> {
+    pub(super) name: String,
+    pub(super) parameters: &'a Parameters,
+    pub(super) notes: &'a Notes,
+    pub(super) xl: Xl,
+}
+
+impl Guest<'_> {
+    pub(super) fn copies(&self) -> Result<Vec<Domain>, AgentError> {
+        let (copies, others): (Vec<_>, Vec<_>) =
+            self.xl.guests()?.into_iter().partition(|domain| base_name(&domain.name) == self.name);
+        let is_nameless = |domain: &&Domain| {
+            domain.name == "(null)" && State::of(domain) == State::Running && !domain.is_paused()
+        };
+        match others.iter().find(is_nameless) {
+            Some(Domain { id, .. }) if copies.is_empty() => {
+                Err(self.error(&format!("may be domain {id}, which has lost its name. Check xenstored")))
+            }
+            _ => Ok(copies),
+        }
+    }
+
+    /// The copy that counts.
+    pub(super) fn look(&self) -> Result<Option<(State, Domain)>, AgentError> {
+        Ok(self
+            .copies()?
+            .into_iter()
+            .map(|domain| (State::of(&domain), domain))
+            .min_by_key(|(state, _)| *state))
+    }
+
+    /// The same, after a reboot that may be under way.
+    pub(super) fn look_past_reboot(&self) -> Result<Option<(State, Domain)>, AgentError> {
+        let patience = Deadline::after(self.xl.deadline.left() / 2);
+        loop {
+            let found = self.look()?;
+            let is_steady = matches!(found, Some((State::Running | State::Suspended | State::Incoming, _)));
+            if is_steady || self.watchers()?.is_empty() {
+                return Ok(found);
+            }
+            if patience.has_passed() {
+                return found.map(Some).ok_or_else(|| {
+                    self.error("has no domain, but xl may still reboot it. See /var/log/xen")
+                });
+            }
+            pause(patience);
+        }
+    }
+
+    pub(super) fn watchers(&self) -> Result<Vec<Watcher>, AgentError> {
+        Ok(Watcher::all()?.into_iter().filter(|watcher| watcher.name == self.name).collect())
+    }
+
+    /// Destroys the chosen copies, until Xen lists none of them.
+    pub(super) fn destroy(&self, is_chosen: impl Fn(State) -> bool) -> Result<(), AgentError> {
+        let mut failure = None;
+        loop {
+            let copies = self.copies().map_err(|error| failure.take().unwrap_or(error))?;
+            let Some(domain) = copies.iter().find(|domain| is_chosen(State::of(domain))) else {
+                return Ok(());
+            };
+            if let Some(failure) = failure {
+                pause(self.xl.deadline);
+                if self.xl.deadline.has_passed() {
+                    return Err(failure);
+                }
+            }
+            let error = self.xl.on(domain, "destroy", &[]).err();
+            failure = Some(error.unwrap_or_else(|| self.error("is still listed after xl destroy")));
+        }
+    }
+
+    /// Destroys all copies, and ends what could bring one back.
+    pub(super) fn destroy_all(&self) -> Result<(), AgentError> {
+        self.destroy(|_| true)?;
+        let watchers = self.watchers()?;
+        if watchers.is_empty() {
+            return Ok(());
+        }
+        let have_ended = || watchers.iter().all(|watcher| !watcher.process.is_running()).then_some(());
+        // One may still be releasing the guest's disks.
+        if Deadline::after(self.xl.deadline.left() / 4).poll(have_ended).is_none() {
+            watchers.iter().for_each(|watcher| watchers::kill(watcher.process));
+            self.xl
+                .deadline
+                .poll(have_ended)
+                .ok_or_else(|| self.error("has an xl process that cannot be ended"))?;
+        }
+        self.destroy(|_| true)
+    }
+
+    pub(super) fn error(&self, text: &str) -> AgentError {
+        AgentError::generic(format!("{} {text}", self.name))
+    }
+}

@@ -1,0 +1,148 @@
+//! Starting, stopping and monitoring a guest.
+
+use std::process::Command;
+use std::time::Duration;
+
+use super::config::Config;
+use super::guest::{Guest, State, pause};
+use super::notes::Note;
+use super::parameters::{Parameters, parse_name};
+use super::transfer::Transfer;
+use super::xl::{self, Domain, Xl};
+use super::{program, sizing};
+use crate::deadline::Deadline;
+use crate::operation::Operation;
+use crate::outcome::{AgentError, OcfCode};
+
+/// A guest that is still booting misses a request to shut down.
+const SHUTDOWN_INTERVAL: Duration = Duration::from_secs(10);
+/// What a stop keeps for destroying the guest, at most.
+const DESTROY_RESERVE: Duration = Duration::from_secs(30);
+
+/// Whether the guest could start on this host.
+pub(super) fn validate(parameters: &Parameters, xl: Xl) -> Result<Config, AgentError> {
+    let missing = |reason: String| AgentError::new(OcfCode::NotInstalled, reason);
+    let config = Config::read(&parameters.xmfile, xl.deadline)
+        .map_err(|error| missing(format!("cannot read xmfile {}: {error}", parameters.xmfile.display())))?;
+    if let (None, Some(name)) = (&parameters.name, config.value("name")) {
+        parse_name("xmfile: name", name)?;
+    }
+    if xl::is_no_xen_host() {
+        return Err(missing(
+            "this host does not run Xen. Install it, and choose it in the boot menu".to_owned(),
+        ));
+    }
+    Ok(config)
+}
+
+pub(super) fn start(guest: &Guest<'_>, config: &Config) -> Result<(), AgentError> {
+    Transfer::abort(guest)?;
+    guest.notes.forget_migration()?;
+    match guest.look()? {
+        Some((State::Running, _)) => {}
+        _ => create(guest, config)?,
+    }
+    while let Err(error) = run_scripts(guest) {
+        pause(guest.xl.deadline);
+        if guest.xl.deadline.has_passed() {
+            return Err(error);
+        }
+    }
+    Ok(())
+}
+
+fn create(guest: &Guest<'_>, config: &Config) -> Result<(), AgentError> {
+    guest.destroy_all()?;
+    // A stop needs the name if the file is gone by then.
+    guest.notes.write(Note::Name, &guest.name)?;
+    let file = match &config.cleaned {
+        Some(content) => guest.notes.write(Note::Config, content).map(|()| guest.notes.path(Note::Config))?,
+        None => guest.parameters.xmfile.clone(),
+    };
+    sizing::share_memory(guest, 1);
+    guest.xl.run("create", &[&file.to_string_lossy(), &format!("name=\"{}\"", guest.name)])?;
+    sizing::share_memory(guest, 0);
+    match guest.look_past_reboot()? {
+        Some((State::Running, _)) => Ok(()),
+        _ => Err(guest.error("ended right after its start. See /var/log/xen and xl dmesg")),
+    }
+}
+
+pub(super) fn stop(guest: &Guest<'_>, operation: &Operation) -> Result<(), AgentError> {
+    let left = guest.xl.deadline.left();
+    let wanted = guest.parameters.shutdown_timeout.unwrap_or(operation.two_thirds());
+    let patience = Deadline::after(wanted.min(left - DESTROY_RESERVE.min(left / 4)));
+    if let Some(transfer) = Transfer::noted(guest.notes)
+        && !transfer.cut(patience)
+    {
+        transfer.kill();
+    }
+    shut_down(&Guest { name: guest.name.clone(), xl: Xl { deadline: patience }, ..*guest });
+    guest.destroy_all()?;
+    sizing::share_memory(guest, 0);
+    guest.notes.forget_migration()
+}
+
+/// Asks the guest to shut down, until it has or the time is over.
+fn shut_down(guest: &Guest<'_>) {
+    let patience = guest.xl.deadline;
+    let interval = SHUTDOWN_INTERVAL.min(patience.left() / 3);
+    let mut next = Deadline::after(Duration::ZERO);
+    while !patience.has_passed() {
+        match guest.look() {
+            Ok(Some((State::Running, domain))) if next.has_passed() => {
+                if let Err(error) = ask(guest, &domain) {
+                    eprintln!("WARNING: {error}");
+                }
+                next = Deadline::after(interval);
+            }
+            Ok(Some((State::Running, _))) | Err(_) => pause(patience),
+            // `xl` is removing the domain, or writing its core dump.
+            Ok(Some((State::Ended, _))) if guest.watchers().is_ok_and(|all| !all.is_empty()) => {
+                pause(patience)
+            }
+            Ok(_) => return,
+        }
+    }
+    eprintln!("WARNING: {} has not shut down in time and is destroyed", guest.name);
+}
+
+fn ask(guest: &Guest<'_>, domain: &Domain) -> Result<(), AgentError> {
+    if domain.is_paused() {
+        // Not resumed for a clean shutdown: it may have been paused because it also runs elsewhere.
+        return guest.xl.on(domain, "destroy", &[]);
+    }
+    // Only HVM guests have the button.
+    if guest.parameters.shutdown_acpi && guest.xl.on(domain, "trigger", &["power"]).is_ok() {
+        return Ok(());
+    }
+    guest.xl.run("shutdown", &["-F", &domain.id.to_string()]).map(drop)
+}
+
+pub(super) fn monitor(guest: &Guest<'_>) -> Result<OcfCode, AgentError> {
+    match guest.look_past_reboot()? {
+        None | Some((State::Incoming, _)) => Ok(OcfCode::NotRunning),
+        Some((State::Suspended, _)) => Ok(OcfCode::Success),
+        Some((State::Arrived, _)) => {
+            Err(guest.error("is paused and has never run here: a migration or a start did not finish"))
+        }
+        Some((State::Ended, _)) => {
+            Err(guest.error("has crashed or shut down, and Xen keeps its domain. See /var/log/xen"))
+        }
+        Some((State::Running, domain)) => {
+            if !domain.is_paused() {
+                run_scripts(guest)?;
+            }
+            sizing::set_utilization(guest, &domain);
+            Ok(OcfCode::Success)
+        }
+    }
+}
+
+fn run_scripts(guest: &Guest<'_>) -> Result<(), AgentError> {
+    for script in &guest.parameters.monitor_scripts {
+        program::run(&mut Command::new(script), guest.xl.deadline)
+            .map_err(|why| guest.error(&format!("runs, but the monitor script {script} failed: {why}")))?;
+    }
+    Ok(())
+}

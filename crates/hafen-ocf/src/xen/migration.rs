@@ -1,0 +1,135 @@
+//! Live migration, and the steps that settle a broken one.
+//!
+//! | `xl migrate -p` | source | target |
+//! |---|---|---|
+//! | copies the memory | `NAME` runs | `NAME--incoming` |
+//! | copies the rest | `NAME` is suspended | `NAME--incoming` |
+//! | hands over | `NAME--migratedaway` | `NAME`, paused |
+//! | is done | nothing | `NAME`, paused |
+//!
+//! After a failure in the first two rows `xl` resumes the source's copy. So `NAME--incoming` never counts as complete.
+
+use hafen_protocol::handover::{Found, Step};
+
+use super::guest::{Guest, State};
+use super::notes::Note;
+use super::transfer::Transfer;
+use super::xl::Domain;
+use super::{program, sizing, target};
+use crate::deadline::Deadline;
+use crate::operation::Operation;
+use crate::outcome::AgentError;
+
+pub(super) const NO_SHADOW_PAGING: &str = "this Xen has no shadow paging and cannot live-migrate PV guests. \
+    'op migrate_to on-fail=restart' allows stop and start instead. Or make the guest PVH or HVM";
+
+/// A local receiver that greets, reads the beginning of the guest, and hangs up.
+const FAILING_RECEIVER: &str = "xl migrate-receive </dev/null 2>/dev/null; exec head -c 1048576 >/dev/null";
+
+pub(super) fn migrate_to(guest: &Guest<'_>, operation: &Operation) -> Result<(), AgentError> {
+    let node = operation
+        .migrate_target
+        .as_deref()
+        .ok_or_else(|| guest.error("cannot migrate: no target is given"))?;
+    Transfer::abort(guest)?;
+    let Some((State::Running, domain)) = guest.look()? else {
+        return Err(guest.error("cannot migrate: it does not run here"));
+    };
+    guest.notes.forget_migration()?;
+    if domain.is_paused() {
+        return Err(guest.error("cannot migrate while it is paused. Resume it with xl unpause"));
+    }
+    let config = guest.xl.config(&domain)?;
+    if config["c_info"]["type"] == "pv" && !guest.xl.info()?.can_migrate_pv() {
+        return Err(AgentError::generic(NO_SHADOW_PAGING));
+    }
+    let address = target::address(guest, node)?;
+    target::check(guest, &domain, &config, &address)?;
+    let transfer = Transfer::begin(guest.notes, &domain, &address)?;
+    if guest.xl.deadline.poll(|| transfer.has_ended().then_some(())).is_none() {
+        transfer.cut(Deadline::after((operation.timeout - operation.own_limit()) / 2));
+        return Err(guest.error(&format!("did not reach {node} in time. Raise the timeout of migrate_to")));
+    }
+    if guest.notes.read(Note::Left).is_none() {
+        let log = guest.notes.read(Note::Log).unwrap_or_default();
+        eprintln!("{log}");
+        return Err(AgentError::generic(format!(
+            "xl migrate to {address} failed: {}",
+            program::summary(&log)
+        )));
+    }
+    match settle(guest, Step::Release)? {
+        Found::Left => Ok(()),
+        _ => Err(guest.error("is still here after xl migrate")),
+    }
+}
+
+pub(super) fn migrate_from(guest: &Guest<'_>) -> Result<(), AgentError> {
+    guest.notes.forget_migration()?;
+    match guest.look()? {
+        Some((State::Arrived, domain)) => guest.xl.on(&domain, "unpause", &[])?,
+        Some((State::Running, _)) => return Ok(()),
+        _ => return Err(guest.error("has not arrived here")),
+    }
+    sizing::share_memory(guest, 0);
+    match guest.look()? {
+        Some((State::Running, _)) => Ok(()),
+        _ => Err(guest.error("has arrived, but does not run. See /var/log/xen and xl dmesg")),
+    }
+}
+
+pub(super) fn settle(guest: &Guest<'_>, step: Step) -> Result<Found, AgentError> {
+    if step.is_on_target() {
+        return on_target(guest, step);
+    }
+    Transfer::abort(guest)?;
+    let is_ours =
+        |domain: &Domain| Transfer::noted(guest.notes).is_some_and(|ours| ours.domain_id == domain.id);
+    match (guest.look_past_reboot()?, step) {
+        (Some((State::Running, _)), _) => guest.notes.forget_migration().map(|()| Found::Running),
+        (Some((State::Suspended, domain)), _) if !is_ours(&domain) => {
+            Err(guest.error("was suspended outside the cluster, and may run elsewhere"))
+        }
+        (Some((State::Suspended, _)), Step::Release) => {
+            guest.notes.write(Note::Left, "")?;
+            guest.destroy_all().map(|()| Found::Left)
+        }
+        (Some((State::Suspended, domain)), Step::Resume) => resume(guest, &domain),
+        (Some((State::Suspended, _)), _) => Ok(Found::Held),
+        (Some((State::Arrived | State::Ended, _)), _) => {
+            Err(guest.error("has a domain here that neither runs nor is suspended"))
+        }
+        _ if guest.notes.read(Note::Left).is_some() => Ok(Found::Left),
+        _ => Ok(Found::Absent),
+    }
+}
+
+fn on_target(guest: &Guest<'_>, step: Step) -> Result<Found, AgentError> {
+    if step == Step::Discard {
+        guest.destroy(|state| state != State::Running)?;
+    }
+    match guest.look()? {
+        Some((State::Running, _)) => Ok(Found::Running),
+        Some((State::Arrived, _)) => Ok(Found::Held),
+        None | Some((State::Incoming, _)) => Ok(Found::Absent),
+        Some((State::Suspended | State::Ended, _)) => {
+            Err(guest.error("has a domain here that did not just arrive"))
+        }
+    }
+}
+
+fn resume(guest: &Guest<'_>, domain: &Domain) -> Result<Found, AgentError> {
+    guest.notes.remove(Note::Left)?;
+    if domain.name != guest.name {
+        guest.xl.run("rename", &["--", &domain.id.to_string(), &guest.name])?;
+    }
+    // Xen 4.17's xl has no command that resumes a suspended domain. But it does so after each transfer that fails.
+    let outcome = guest.xl.run("migrate", &["-s", "", &domain.id.to_string(), FAILING_RECEIVER]);
+    match guest.look()? {
+        Some((State::Running, _)) => guest.notes.forget_migration().map(|()| Found::Running),
+        _ => {
+            Err(guest
+                .error(&format!("could not be resumed: {}", outcome.unwrap_or_else(|error| error.reason))))
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! The agent `ocf:hafen:xen`: a guest of Xen's `xl`. Its migration keeps the contract of [`hafen_protocol::handover`].
+
+mod config;
+mod guest;
+mod lifecycle;
+pub(crate) mod metadata;
+mod migration;
+mod naming;
+mod notes;
+pub(crate) mod parameters;
+mod program;
+mod sizing;
+mod target;
+mod transfer;
+mod watchers;
+mod xl;
+
+use hafen_protocol::handover::Step;
+
+use crate::deadline::Deadline;
+use crate::operation::Operation;
+use crate::outcome::{AgentError, OcfCode};
+use guest::Guest;
+use notes::{Note, Notes};
+use parameters::Parameters;
+use xl::Xl;
+
+/// Runs an action with the parameters of the environment; the exit status.
+pub(crate) fn main(action: &str) -> i32 {
+    match action {
+        "meta-data" => print!("{}", metadata::to_xml()),
+        "usage" | "help" => {
+            println!("usage: xen {{start|stop|monitor|migrate_to|migrate_from|validate-all|meta-data}}");
+        }
+        _ => return act(action).unwrap_or_else(|error| error.report()),
+    }
+    OcfCode::Success.exit_status()
+}
+
+fn act(action: &str) -> Result<i32, AgentError> {
+    let variable = |name: &str| std::env::var(name).ok();
+    let operation = Operation::from_variables(variable);
+    let xl = Xl { deadline: Deadline::after(operation.own_limit()) };
+    // Only actions that begin something refuse wrong parameters. A stop that did would have the host fenced.
+    let (parameters, validity) = Parameters::from_variables(variable);
+    let notes = Notes::of(&parameters.resource);
+    let guest = || {
+        let name = naming::find(&parameters, &notes, xl, action)?;
+        Ok::<_, AgentError>(Guest { name, parameters: &parameters, notes: &notes, xl })
+    };
+    if let Some(step) = Step::named(action) {
+        return migration::settle(&guest()?, step).map(|found| found as i32);
+    }
+    match action {
+        "monitor" | "status" => return lifecycle::monitor(&guest()?).map(OcfCode::exit_status),
+        "start" => {
+            let config = validity.and_then(|()| lifecycle::validate(&parameters, xl));
+            let config = config.inspect_err(|_| notes.try_write(Note::Nameless, ""))?;
+            lifecycle::start(&guest()?, &config)?;
+        }
+        "stop" => lifecycle::stop(&guest()?, &operation)?,
+        "migrate_to" => validity.and_then(|()| migration::migrate_to(&guest()?, &operation))?,
+        "migrate_from" => migration::migrate_from(&guest()?)?,
+        "validate-all" => {
+            validity?;
+            if lifecycle::validate(&parameters, xl)?.is_pv() && !xl.info()?.can_migrate_pv() {
+                eprintln!("WARNING: {}", migration::NO_SHADOW_PAGING);
+            }
+        }
+        _ => {
+            return Err(AgentError::new(
+                OcfCode::Unimplemented,
+                format!("ocf:hafen:xen has no action '{action}'"),
+            ));
+        }
+    }
+    Ok(OcfCode::Success.exit_status())
+}

@@ -1,0 +1,85 @@
+//! Which domain belongs to the resource, also when its configuration file has changed or is gone.
+
+use super::config::Config;
+use super::guest::{State, base_name};
+use super::notes::{Note, Notes};
+use super::parameters::Parameters;
+use super::watchers::Watcher;
+use super::xl::Xl;
+use crate::outcome::{AgentError, OcfCode};
+
+/// The name of the domain.
+pub(super) fn find(
+    parameters: &Parameters,
+    notes: &Notes,
+    xl: Xl,
+    action: &str,
+) -> Result<String, AgentError> {
+    let in_file = || Config::read(&parameters.xmfile, xl.deadline).ok()?.value("name").map(str::to_owned);
+    let name = match (notes.read(Note::Name), parameters.name.clone().or_else(in_file)) {
+        // A guest keeps the name that it was started with.
+        (Some(old), Some(new)) if old != new && is_in_use(&old, xl)? => old,
+        (_, Some(name)) | (Some(name), None) => name,
+        (None, None) if action == "start" => parameters.resource.clone(),
+        (None, None) => match search(parameters, notes, xl)? {
+            Search::Found(name) => name,
+            Search::Unexplained(names) => {
+                return rule_out(&names, parameters, notes, action).map(|()| parameters.resource.clone());
+            }
+        },
+    };
+    notes.try_write(Note::Name, &name);
+    Ok(name)
+}
+
+fn is_in_use(name: &str, xl: Xl) -> Result<bool, AgentError> {
+    Ok(Watcher::all()?.iter().any(|watcher| watcher.name == name)
+        || xl.guests()?.iter().any(|domain| base_name(&domain.name) == name))
+}
+
+enum Search {
+    Found(String),
+    /// The domains that belong to no other resource or file.
+    Unexplained(Vec<String>),
+}
+
+fn search(parameters: &Parameters, notes: &Notes, xl: Xl) -> Result<Search, AgentError> {
+    let mut explained = notes.all_names();
+    for watcher in Watcher::all()? {
+        match watcher.file() {
+            Some(file) if file == parameters.xmfile => return Ok(Search::Found(watcher.name)),
+            // A path that leads nowhere may be a link to the missing file.
+            Some(file) if file.exists() => explained.push(watcher.name),
+            _ => {}
+        }
+    }
+    let living = xl.guests()?.into_iter().filter(|domain| State::of(domain) != State::Ended);
+    let mut names: Vec<String> = living.map(|domain| base_name(&domain.name).to_owned()).collect();
+    if names.contains(&parameters.resource) {
+        return Ok(Search::Found(parameters.resource.clone()));
+    }
+    names.retain(|name| !explained.contains(name));
+    Ok(Search::Unexplained(names))
+}
+
+/// Any unexplained domain could be the guest. A probe then fails as "not configured", so that the cluster starts it nowhere.
+/// The stop that follows succeeds: a mistyped path must not have the host fenced.
+fn rule_out(
+    names: &[String],
+    parameters: &Parameters,
+    notes: &Notes,
+    action: &str,
+) -> Result<(), AgentError> {
+    if matches!(action, "monitor" | "status") {
+        notes.try_write(Note::Nameless, "");
+    }
+    let is_reported = action == "stop" && notes.read(Note::Nameless).is_some();
+    if names.is_empty() || is_reported || !parameters.xmfile.is_absolute() {
+        return Ok(());
+    }
+    let (file, names) = (parameters.xmfile.display(), names.join(" or "));
+    let reason = format!(
+        "cannot read a name from {file}, and the guest may be the domain {names}. Restore the file or set the parameter name"
+    );
+    Err(AgentError::new(OcfCode::Configured, reason))
+}

@@ -1,0 +1,92 @@
+//! What the agent remembers of a resource. Like the domains, it lasts until the host reboots.
+
+use std::path::PathBuf;
+use std::{fs, io};
+
+use crate::outcome::AgentError;
+
+#[derive(Clone, Copy)]
+pub(super) enum Note {
+    /// The domain's name.
+    Name,
+    /// A probe or a start has reported that it found no guest to name.
+    Nameless,
+    /// The configuration file, cleaned for `xl`.
+    Config,
+    /// The domain and the process of a migration from this host.
+    Transfer,
+    /// What `xl migrate` printed.
+    Log,
+    /// The guest has not run here since the target got its state.
+    Left,
+}
+
+impl Note {
+    fn extension(self) -> &'static str {
+        match self {
+            Self::Name => "name",
+            Self::Nameless => "nameless",
+            Self::Config => "cfg",
+            Self::Transfer => "transfer",
+            Self::Log => "log",
+            Self::Left => "left",
+        }
+    }
+}
+
+pub(super) struct Notes {
+    folder: PathBuf,
+    resource: String,
+}
+
+impl Notes {
+    pub(super) fn of(resource: &str) -> Self {
+        let top = std::env::var_os("HA_RSCTMP").unwrap_or_else(|| "/run/resource-agents".into());
+        Self { folder: PathBuf::from(top).join("hafen-xen"), resource: resource.replace('/', "%") }
+    }
+
+    pub(super) fn path(&self, note: Note) -> PathBuf {
+        self.folder.join(format!("{}.{}", self.resource, note.extension()))
+    }
+
+    pub(super) fn read(&self, note: Note) -> Option<String> {
+        fs::read(self.path(note)).ok().map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+    }
+
+    pub(super) fn write(&self, note: Note, content: impl AsRef<[u8]>) -> Result<(), AgentError> {
+        let path = self.path(note);
+        hafen_sys::closed_folder(&self.folder)
+            .and_then(|()| hafen_sys::write_private(&path, content.as_ref()))
+            .map_err(|error| AgentError::generic(format!("cannot write {}: {error}", path.display())))
+    }
+
+    /// For actions that a full disk must not fail.
+    pub(super) fn try_write(&self, note: Note, content: &str) {
+        if self.read(note).as_deref() != Some(content)
+            && let Err(error) = self.write(note, content)
+        {
+            eprintln!("WARNING: {error}");
+        }
+    }
+
+    pub(super) fn remove(&self, note: Note) -> Result<(), AgentError> {
+        let path = self.path(note);
+        match fs::remove_file(&path) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                Err(AgentError::generic(format!("cannot delete {}: {error}", path.display())))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    pub(super) fn forget_migration(&self) -> Result<(), AgentError> {
+        self.remove(Note::Left).and_then(|()| self.remove(Note::Transfer))
+    }
+
+    /// The domain names of all resources.
+    pub(super) fn all_names(&self) -> Vec<String> {
+        let paths = fs::read_dir(&self.folder).into_iter().flatten().flatten().map(|entry| entry.path());
+        let names = paths.filter(|path| path.extension().is_some_and(|end| end == Note::Name.extension()));
+        names.filter_map(|path| fs::read_to_string(path).ok()).collect()
+    }
+}

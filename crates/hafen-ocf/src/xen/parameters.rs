@@ -1,0 +1,86 @@
+//! The parameters of `ocf:hafen:xen`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use super::guest::base_name;
+use crate::PARAMETER;
+use crate::outcome::AgentError;
+use crate::values::{configured, parse_boolean, parse_number, parse_time};
+
+const RESERVED_MIB: u64 = 512;
+
+/// The metadata describes them.
+pub(crate) struct Parameters {
+    pub(super) resource: String,
+    pub(super) xmfile: PathBuf,
+    pub(super) name: Option<String>,
+    pub(super) shutdown_timeout: Option<Duration>,
+    pub(super) shutdown_acpi: bool,
+    pub(super) manages_memory: bool,
+    pub(super) reserved_mib: u64,
+    pub(super) node_ip_attribute: Option<String>,
+    pub(super) sets_cpu: bool,
+    pub(super) sets_memory: bool,
+    pub(super) monitor_scripts: Vec<String>,
+}
+
+struct Reader<V> {
+    variable: V,
+    fault: Option<AgentError>,
+}
+
+impl<V: Fn(&str) -> Option<String>> Reader<V> {
+    fn text(&self, name: &str) -> Option<String> {
+        (self.variable)(&format!("{PARAMETER}{name}")).filter(|value| !value.is_empty())
+    }
+
+    fn parsed<T>(&mut self, name: &str, parse: fn(&str, &str) -> Result<T, AgentError>) -> Option<T> {
+        parse(name, &self.text(name)?).map_err(|error| self.fault.get_or_insert(error)).ok()
+    }
+
+    fn flag(&mut self, name: &str) -> bool {
+        self.parsed(name, parse_boolean).unwrap_or(false)
+    }
+}
+
+impl Parameters {
+    /// Reads them from variables. A wrong one gets its default, and the first fault is returned too.
+    pub(crate) fn from_variables(
+        variable: impl Fn(&str) -> Option<String>,
+    ) -> (Self, Result<(), AgentError>) {
+        let resource = variable("OCF_RESOURCE_INSTANCE").unwrap_or_else(|| "default".to_owned());
+        let mut reader = Reader { variable, fault: None };
+        let xmfile = reader.text("xmfile").unwrap_or_default();
+        if !xmfile.starts_with('/') {
+            reader.fault =
+                Some(configured("xmfile", &xmfile, "the absolute path of the guest's configuration file"));
+        }
+        let scripts = reader.text("monitor_scripts").unwrap_or_default();
+        let parameters = Self {
+            resource,
+            xmfile: xmfile.into(),
+            name: reader.parsed("name", parse_name),
+            shutdown_timeout: reader.parsed("shutdown_timeout", parse_time),
+            shutdown_acpi: reader.flag("shutdown_acpi"),
+            manages_memory: reader.flag("allow_mem_management"),
+            reserved_mib: reader.parsed("reserved_Dom0_memory", parse_number).unwrap_or(RESERVED_MIB),
+            node_ip_attribute: reader.text("node_ip_attribute"),
+            sets_cpu: reader.flag("autoset_utilization_cpu"),
+            sets_memory: reader.flag("autoset_utilization_hv_memory"),
+            monitor_scripts: scripts.split_whitespace().map(str::to_owned).collect(),
+        };
+        (parameters, reader.fault.map_or(Ok(()), Err))
+    }
+}
+
+/// A name that can be given to `xl create`, and be recognised in `xl list`.
+pub(super) fn parse_name(parameter: &str, name: &str) -> Result<String, AgentError> {
+    if name.trim() != name || name.contains(|sign: char| sign.is_control() || "\"\\/".contains(sign)) {
+        return Err(configured(parameter, name, "a name without double quotes, slashes or spaces around it"));
+    }
+    if ["Domain-0", "(null)"].contains(&name) || base_name(name) != name {
+        return Err(configured(parameter, name, "a name that Xen does not use itself"));
+    }
+    Ok(name.to_owned())
+}

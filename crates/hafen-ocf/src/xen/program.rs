@@ -1,0 +1,68 @@
+//! Running a program with a time limit.
+
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::process::{Command, Stdio};
+
+use hafen_sys::{CommandHooks, PidFd, Signal};
+use rustix::fs::{MemfdFlags, memfd_create};
+
+use crate::deadline::Deadline;
+
+const OUTPUT_LIMIT_BYTES: u64 = 16 << 20;
+/// How much of a program's complaints goes into a reason.
+const REASON_LINES: usize = 3;
+
+/// What the program printed, or why it failed.
+pub(super) fn run(command: &mut Command, deadline: Deadline) -> Result<String, String> {
+    output(command, deadline).map_err(|error| error.to_string())
+}
+
+fn output(command: &mut Command, deadline: Deadline) -> io::Result<String> {
+    // Not pipes: `xl create` leaves processes behind, which could keep them open.
+    let file = || memfd_create("output", MemfdFlags::CLOEXEC).map(File::from);
+    let (stdout, stderr) = (file()?, file()?);
+    command.stdin(Stdio::null()).stdout(stdout.try_clone()?).stderr(stderr.try_clone()?);
+    // An `xl create` that outlived the agent could start the guest after the next stop.
+    let mut child = command.die_with_parent(Signal::KILL).spawn()?;
+    if !PidFd::open(child.id())?.wait(Some(deadline.left()))? {
+        // No wait for its end: it may hang in the kernel.
+        child.kill()?;
+        return Err(io::Error::other("no answer in time"));
+    }
+    let status = child.wait()?;
+    if status.success() {
+        return text(&stdout);
+    }
+    let said = summary(&text(&stderr)?);
+    Err(io::Error::other(if said.is_empty() { status.to_string() } else { said }))
+}
+
+fn text(file: &File) -> io::Result<String> {
+    let size = file.metadata()?.len();
+    if size > OUTPUT_LIMIT_BYTES {
+        return Err(io::Error::other("it printed too much"));
+    }
+    let mut bytes = vec![0; size as usize];
+    file.read_exact_at(&mut bytes, 0)?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+/// The first errors, which name the cause; or else the last lines.
+pub(super) fn summary(output: &str) -> String {
+    let lines: Vec<&str> = output.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
+    let first = lines.iter().position(|line| line.contains("error"));
+    let first = first.unwrap_or(lines.len().saturating_sub(REASON_LINES));
+    lines[first..lines.len().min(first + REASON_LINES)].join("; ")
+}
+
+/// One of the cluster's tools, which are modes of this executable.
+pub(super) fn tool(words: &[&str], deadline: Deadline) -> Result<String, String> {
+    run(Command::new("/proc/self/exe").args(words), deadline).map(|text| text.trim().to_owned())
+}
+
+/// The text as one word for a shell.
+pub(super) fn quoted(text: &str) -> String {
+    format!("'{}'", text.replace('\'', r"'\''"))
+}

@@ -1,0 +1,155 @@
+//! The target of a migration, and whether it can take the guest.
+
+use std::process::Command;
+
+use serde_json::Value;
+
+use super::guest::{Guest, base_name};
+use super::program::{self, quoted};
+use super::xl::{Domain, Info};
+use crate::outcome::AgentError;
+
+/// It never asks, and notices a dead target. Its connection is not shared, so that it ends with the process.
+pub(super) const SSH_OPTIONS: [&str; 5] = [
+    "-oBatchMode=yes",
+    "-oConnectTimeout=20",
+    "-oServerAliveInterval=5",
+    "-oServerAliveCountMax=4",
+    "-oControlPath=none",
+];
+/// Between the parts of the target's answer. Login scripts may print something before the first.
+const SEPARATOR: &str = "//hafen//";
+
+/// Where ssh reaches the node.
+pub(super) fn address(guest: &Guest<'_>, node: &str) -> Result<String, AgentError> {
+    let from_attribute = guest.parameters.node_ip_attribute.as_deref().and_then(|name| {
+        let query = |lifetime| {
+            let words = [
+                "crm_attribute",
+                "--query",
+                "--quiet",
+                "--node",
+                node,
+                "--name",
+                name,
+                "--lifetime",
+                lifetime,
+            ];
+            program::tool(&words, guest.xl.deadline)
+        };
+        let value = query("forever").or_else(|_| query("reboot"));
+        value
+            .inspect_err(|why| eprintln!("WARNING: using the name {node}, not its attribute {name}: {why}"))
+            .ok()
+    });
+    let address = from_attribute.unwrap_or_else(|| node.to_owned());
+    // `xl` puts it into a line for the shell.
+    let is_plain = address.chars().all(|sign| sign.is_ascii_alphanumeric() || ".-_:%".contains(sign));
+    if !is_plain || address.is_empty() || address.starts_with('-') {
+        return Err(guest.error(&format!("cannot migrate to '{address}': that is no host name or address")));
+    }
+    Ok(address)
+}
+
+/// A path that the target must have, and what to say if it does not.
+struct Need {
+    path: String,
+    complaint: String,
+}
+
+fn needs(guest: &Guest<'_>, config: &Value) -> Vec<Need> {
+    // Devices of a driver domain cannot be seen from Domain-0.
+    let devices = |kind: &str| {
+        let all = config[kind].as_array().into_iter().flatten();
+        all.filter(|device| {
+            device["backend_domname"].is_null() && device["backend_domid"].as_u64().unwrap_or(0) == 0
+        })
+    };
+    let mut needs = Vec::new();
+    // A script makes its disk appear only when the guest arrives.
+    let is_plain = |disk: &&Value| {
+        disk["script"].as_str().is_none_or(|script| script.rsplit('/').next() == Some("block"))
+    };
+    let disks = devices("disks").filter(is_plain).filter_map(|disk| disk["pdev_path"].as_str());
+    for path in disks.filter(|path| path.starts_with('/')) {
+        needs.push(Need {
+            path: path.to_owned(),
+            complaint: format!("lacks the disk {path}. Attach or activate its storage there"),
+        });
+    }
+    for card in devices("nics") {
+        let bridge = match card["script"].as_str().and_then(|script| script.rsplit('/').next()) {
+            None | Some("vif-bridge") => card["bridge"].as_str(),
+            // VLANs follow the name.
+            Some("vif-openvswitch") => card["bridge"].as_str().and_then(|name| name.split(['.', ':']).next()),
+            Some(_) => None,
+        };
+        needs.extend(bridge.map(|name| Need {
+            path: format!("/sys/class/net/{name}"),
+            complaint: format!("lacks the bridge {name}. Create it there"),
+        }));
+    }
+    needs.extend(guest.parameters.name.is_none().then(|| {
+        let path = guest.parameters.xmfile.to_string_lossy().into_owned();
+        Need { complaint: format!("lacks the file {path}. Copy it there"), path }
+    }));
+    needs
+}
+
+/// Asks the target, in one login.
+pub(super) fn check(
+    guest: &Guest<'_>,
+    domain: &Domain,
+    config: &Value,
+    address: &str,
+) -> Result<(), AgentError> {
+    let needs = needs(guest, config);
+    let mut script = format!("echo {SEPARATOR}; xl info 2>&1; echo {SEPARATOR}; xl list; echo {SEPARATOR}");
+    for (position, need) in needs.iter().enumerate() {
+        script += &format!("; test -e {} || echo {position}", quoted(&need.path));
+    }
+    let mut ssh = Command::new("ssh");
+    ssh.args(SSH_OPTIONS).arg(address).arg(format!("sh -c {}", quoted(&script)));
+    let answer = program::run(&mut ssh, guest.xl.deadline).map_err(|why| {
+        AgentError::generic(format!("'ssh {address} xl info' must work for root without a question. Check the network, authorized_keys and known_hosts: {why}"))
+    })?;
+    judge(guest, domain, &needs, &answer)
+        .map_err(|complaint| AgentError::generic(format!("{address} {complaint}")))
+}
+
+fn judge(guest: &Guest<'_>, domain: &Domain, needs: &[Need], answer: &str) -> Result<(), String> {
+    let ["", info, list, missing] = answer.split(SEPARATOR).collect::<Vec<_>>()[..] else {
+        return Err(
+            "prints other text at an ssh login, which breaks xl migrate. Silence root's login scripts there"
+                .to_owned(),
+        );
+    };
+    let info = Info(info.to_owned());
+    let (Ok(mut free_mib), Some(domains)) = (info.value("free_memory").parse::<u64>(), Domain::table(list))
+    else {
+        return Err(format!(
+            "has no working xl. Check that it has booted Xen: {}",
+            program::summary(&info.0)
+        ));
+    };
+    if let Some(Domain { name, .. }) = domains.iter().find(|other| base_name(&other.name) == guest.name) {
+        return Err(format!(
+            "already has a domain {name}. If it is a leftover, remove it there with xl destroy"
+        ));
+    }
+    if let Some(need) = missing.lines().find_map(|line| needs.get(line.parse::<usize>().ok()?)) {
+        return Err(need.complaint.clone());
+    }
+    // Without that option `xl` takes what it needs from Domain-0.
+    if !info.value("xen_commandline").contains("dom0_mem=") {
+        let dom0_mib = domains.iter().find(|other| other.id == 0).map_or(0, |dom0| dom0.memory_mib);
+        free_mib += dom0_mib.saturating_sub(guest.parameters.reserved_mib);
+    }
+    if free_mib < domain.memory_mib {
+        return Err(format!(
+            "has {free_mib} MiB free, and {} needs {} MiB. Stop or move a guest there",
+            guest.name, domain.memory_mib
+        ));
+    }
+    Ok(())
+}

@@ -1,0 +1,96 @@
+//! A run of `xl migrate`.
+//!
+//! It outlives the agent, because an `xl` that is killed can leave the guest suspended. To end it early, its ssh is killed.
+//! `xl` then resumes the guest itself, unless it has already handed it over.
+
+use std::io::{self, Write};
+use std::os::unix::process::CommandExt;
+use std::process::{Command, Stdio};
+
+use hafen_sys::{ProcessIdentity, Signal};
+
+use super::guest::Guest;
+use super::notes::{Note, Notes};
+use super::target::SSH_OPTIONS;
+use super::watchers;
+use super::xl::Domain;
+use crate::deadline::Deadline;
+use crate::outcome::AgentError;
+
+/// Waits until the agent has noted the process. Notes a success even if the agent is gone by then.
+const WRAPPER: &str = r#"left=$1; shift; read -r go && xl "$@" && : >"$left""#;
+
+pub(super) struct Transfer {
+    pub(super) domain_id: u32,
+    /// It leads a process group.
+    process: ProcessIdentity,
+}
+
+impl Transfer {
+    pub(super) fn begin(notes: &Notes, domain: &Domain, address: &str) -> Result<Self, AgentError> {
+        let failed = |error: io::Error| AgentError::generic(format!("cannot run xl migrate: {error}"));
+        let log = hafen_sys::private_file(&notes.path(Note::Log)).map_err(failed)?;
+        let ssh = format!("ssh {}", SSH_OPTIONS.join(" "));
+        let mut command = Command::new("sh");
+        command.args(["-c", WRAPPER, "sh"]).arg(notes.path(Note::Left));
+        command.args(["migrate", "-p", "-s", &ssh, &domain.id.to_string(), address]);
+        command.stdin(Stdio::piped()).stdout(log.try_clone().map_err(failed)?).stderr(log);
+        let mut child = command.process_group(0).spawn().map_err(failed)?;
+        let process = ProcessIdentity::of(child.id()).map_err(failed)?;
+        notes.write(Note::Transfer, format!("{} {} {}", domain.id, process.pid, process.start_time_ticks))?;
+        if let Some(mut input) = child.stdin.take() {
+            input.write_all(b"go\n").map_err(failed)?;
+        }
+        Ok(Self { domain_id: domain.id, process })
+    }
+
+    /// The last one, until it is settled.
+    pub(super) fn noted(notes: &Notes) -> Option<Self> {
+        let text = notes.read(Note::Transfer)?;
+        let mut words = text.split(' ');
+        let (domain_id, pid) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
+        Some(Self {
+            domain_id,
+            process: ProcessIdentity { pid, start_time_ticks: words.next()?.parse().ok()? },
+        })
+    }
+
+    /// Ends the guest's transfer, if there is one.
+    pub(super) fn abort(guest: &Guest<'_>) -> Result<(), AgentError> {
+        match Self::noted(guest.notes) {
+            Some(transfer) if !transfer.cut(guest.xl.deadline) => {
+                Err(guest.error("is in an xl migrate that does not end"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Its processes of one program.
+    fn members(&self, program: &str) -> Vec<ProcessIdentity> {
+        if ProcessIdentity::of(self.process.pid).is_ok_and(|leader| leader != self.process) {
+            return Vec::new();
+        }
+        let members = hafen_sys::group_members(self.process.pid).unwrap_or_default().into_iter();
+        let found =
+            members.filter(|member| member.state.is_running() && watchers::is_program(member.pid, program));
+        found.map(|member| member.identity()).collect()
+    }
+
+    pub(super) fn has_ended(&self) -> bool {
+        !self.process.is_running() && self.members("xl").is_empty()
+    }
+
+    /// Cuts the connection; whether `xl` has ended in time.
+    pub(super) fn cut(&self, deadline: Deadline) -> bool {
+        let ended = deadline.poll(|| {
+            self.members("ssh").into_iter().for_each(watchers::kill);
+            self.has_ended().then_some(())
+        });
+        ended.is_some()
+    }
+
+    /// Only for a guest that is destroyed next.
+    pub(super) fn kill(&self) {
+        let _ = hafen_sys::kill_group(self.process.pid, Signal::KILL);
+    }
+}

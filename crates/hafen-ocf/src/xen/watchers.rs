@@ -1,0 +1,52 @@
+//! The `xl` process that stays behind for each domain. When the guest reboots, it destroys the domain and creates a new one.
+//! In between Xen lists no domain, and yet the guest is not stopped.
+
+use std::fs;
+use std::path::PathBuf;
+
+use hafen_sys::{PidFd, ProcessIdentity, Signal};
+
+use super::guest::base_name;
+use crate::outcome::AgentError;
+
+pub(super) struct Watcher {
+    pub(super) process: ProcessIdentity,
+    pub(super) name: String,
+}
+
+impl Watcher {
+    pub(super) fn all() -> Result<Vec<Self>, AgentError> {
+        let pids = hafen_sys::process_ids();
+        let pids =
+            pids.map_err(|error| AgentError::generic(format!("cannot list the processes: {error}")))?;
+        Ok(pids.into_iter().filter(|pid| is_program(*pid, "xl")).filter_map(Self::of).collect())
+    }
+
+    /// Its output goes to `/var/log/xen/xl-NAME.log`, which may have been rotated.
+    fn of(pid: u32) -> Option<Self> {
+        let process = ProcessIdentity::of(pid).ok()?;
+        let log = fs::read_link(format!("/proc/{pid}/fd/1")).ok()?;
+        let (name, _) = log.file_name()?.to_str()?.strip_prefix("xl-")?.rsplit_once(".log")?;
+        log.parent()?.ends_with("log/xen").then(|| Self { process, name: base_name(name).to_owned() })
+    }
+
+    /// The file that the domain was created from. There is none after a migration.
+    pub(super) fn file(&self) -> Option<PathBuf> {
+        let line = fs::read_to_string(format!("/proc/{}/cmdline", self.process.pid)).ok()?;
+        let mut words = line.split('\0').skip_while(|word| *word != "create");
+        words.find(|word| word.starts_with('/')).map(PathBuf::from)
+    }
+}
+
+pub(super) fn is_program(pid: u32, name: &str) -> bool {
+    fs::read_to_string(format!("/proc/{pid}/comm")).is_ok_and(|found| found.trim_end() == name)
+}
+
+/// The caller looks afterwards whether it has ended.
+pub(super) fn kill(process: ProcessIdentity) {
+    if let Ok(handle) = PidFd::open(process.pid)
+        && process.is_running()
+    {
+        let _ = handle.signal(Signal::KILL);
+    }
+}

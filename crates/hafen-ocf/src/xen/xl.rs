@@ -1,0 +1,129 @@
+//! Calling `xl`, and reading its answers.
+
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::Duration;
+use std::{fs, io};
+
+use serde_json::Value;
+
+use super::program;
+use crate::deadline::Deadline;
+use crate::outcome::AgentError;
+
+/// In `/sys/hypervisor/properties/features`.
+const FEATURE_DOM0: u64 = 1 << 11;
+
+/// A row of `xl list`.
+pub(super) struct Domain {
+    pub(super) name: String,
+    pub(super) id: u32,
+    pub(super) memory_mib: u64,
+    pub(super) cpus: u64,
+    /// Running, blocked, paused, shut down, the reason of that, dying: `-b----`, `---ss-`.
+    pub(super) flags: [u8; 6],
+    /// Whether it has had processor time on this host.
+    pub(super) has_run: bool,
+}
+
+impl Domain {
+    /// All rows. Output that is not understood, or that lacks Domain-0, proves nothing.
+    pub(super) fn table(text: &str) -> Option<Vec<Self>> {
+        let rows: Vec<Self> = text.trim().lines().skip(1).map(Self::row).collect::<Option<_>>()?;
+        rows.iter().any(|domain| domain.id == 0).then_some(rows)
+    }
+
+    /// From the right, because a name can have spaces.
+    fn row(line: &str) -> Option<Self> {
+        let mut rest = line;
+        let mut last = || {
+            let (before, word) = rest.trim_end().rsplit_once([' ', '\t'])?;
+            rest = before;
+            Some(word)
+        };
+        let has_run = last()?.parse::<f64>().ok()? > 0.0;
+        let flags = last()?.as_bytes().try_into().ok()?;
+        let (cpus, memory_mib, id) = (last()?.parse().ok()?, last()?.parse().ok()?, last()?.parse().ok()?);
+        Some(Self { name: rest.trim().to_owned(), id, memory_mib, cpus, flags, has_run })
+    }
+
+    pub(super) fn is_paused(&self) -> bool {
+        self.flags[2] == b'p'
+    }
+}
+
+/// The output of `xl info`.
+pub(super) struct Info(pub(super) String);
+
+impl Info {
+    pub(super) fn value(&self, key: &str) -> &str {
+        let mut pairs = self.0.lines().filter_map(|line| line.split_once(':'));
+        pairs.find(|(name, _)| name.trim() == key).map_or("", |(_, value)| value.trim())
+    }
+
+    /// Old releases of Xen list neither of the two capabilities.
+    pub(super) fn can_migrate_pv(&self) -> bool {
+        let has = |wanted| self.value("virt_caps").split_whitespace().any(|word| word == wanted);
+        has("shadow") || !has("pv")
+    }
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Xl {
+    pub(super) deadline: Deadline,
+}
+
+impl Xl {
+    pub(super) fn within(self, span: Duration) -> Self {
+        Self { deadline: self.deadline.at_most(span) }
+    }
+
+    pub(super) fn run(self, command: &str, words: &[&str]) -> Result<String, AgentError> {
+        program::run(Command::new("xl").arg(command).args(words), self.deadline)
+            .map_err(|why| AgentError::generic(format!("xl {command} failed: {why}")))
+    }
+
+    /// By id: `xl` could take a name for an id or an option, and a migration renames domains.
+    pub(super) fn on(self, domain: &Domain, command: &str, words: &[&str]) -> Result<(), AgentError> {
+        self.run(command, &[&[domain.id.to_string().as_str()], words].concat()).map(drop)
+    }
+
+    /// All domains but Domain-0.
+    pub(super) fn guests(self) -> Result<Vec<Domain>, AgentError> {
+        let text = match self.run("list", &[]) {
+            Err(_) if is_no_xen_host() => return Ok(Vec::new()),
+            answer => answer?,
+        };
+        let unclear =
+            || AgentError::generic(format!("xl list gave no list of domains: {}", program::summary(&text)));
+        Ok(Domain::table(&text).ok_or_else(unclear)?.into_iter().filter(|domain| domain.id != 0).collect())
+    }
+
+    pub(super) fn info(self) -> Result<Info, AgentError> {
+        self.run("info", &[]).map(Info)
+    }
+
+    /// The configuration that a domain runs with. The file may say something else by now.
+    pub(super) fn config(self, domain: &Domain) -> Result<Value, AgentError> {
+        let text = self.run("list", &["-l", &domain.id.to_string()])?;
+        let list: Value = serde_json::from_str(&text).unwrap_or_default();
+        let config = list.pointer("/0/config").cloned();
+        config.ok_or_else(|| {
+            AgentError::generic(format!("xl list -l gave no configuration of {}", domain.name))
+        })
+    }
+}
+
+/// Whether the kernel proves that it is no Domain-0, so that this host cannot have guests.
+pub(super) fn is_no_xen_host() -> bool {
+    // The variable is for tests.
+    let sys = PathBuf::from(std::env::var_os("HAFEN_SYSFS").unwrap_or_else(|| "/sys".into()));
+    match fs::read_to_string(sys.join("hypervisor/properties/features")) {
+        Ok(text) => u64::from_str_radix(text.trim(), 16).is_ok_and(|features| features & FEATURE_DOM0 == 0),
+        Err(error) => {
+            error.kind() == io::ErrorKind::NotFound
+                && sys.join("bus").exists()
+                && !sys.join("bus/xen").exists()
+        }
+    }
+}
