@@ -21,7 +21,7 @@ export INITRD=No
 # shellcheck disable=SC2016
 mmdebstrap "$@" --customize-hook='mkdir -p "$1/srv/packages/partial"' \
     --customize-hook='chroot "$1" apt-get install -y --download-only --no-install-recommends -o Dir::Cache::archives=/srv/packages \
-        corosync pacemaker pacemaker-cli-utils crmsh' \
+        corosync pacemaker pacemaker-cli-utils crmsh libvirt-daemon-system libvirt-clients libvirt-daemon-driver-xen' \
     "$suite" "$root"
 cd "$root/srv/packages"
 rm -r partial lock

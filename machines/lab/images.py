@@ -11,15 +11,18 @@ from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
-from .common import CACHE, PROJECT, SOURCES, contained, digest, run, say
+from .common import CACHE, PROJECT, SOURCES, LabError, contained, digest, run, say
 
 SUITES = {"12": "bookworm", "13": "trixie"}
 # What each kind of image has installed.
 KINDS = {
     "bare": [],
     "hafen": ["hafen", "hafen-pacemaker"],
+    "libvirt-xen": ["hafen", "hafen-pacemaker", "libvirt-daemon-system", "libvirt-daemon-driver-xen"],
     "pacemaker": ["pacemaker", "pacemaker-cli-utils", "crmsh"],
 }
+# Debian 12's last hypervisor with shadow paging, which the live migration of PV guests needs.
+OLD_XEN = "xen-hypervisor-4.17-amd64=4.17.5+72-g01140da4e8-1"
 
 
 @dataclass(frozen=True)
@@ -71,6 +74,19 @@ def boot_files(debian: str) -> Path:
 
     key = digest(root.parent / "key.pub", SOURCES / "host-init", SOURCES / "guests", Path(__file__))
     return cached(f"debian{debian}/boot", key, make)
+
+
+def old_xen(debian: str) -> Path:
+    """A hypervisor that can migrate the lab's guest."""
+    if debian != "12":
+        raise LabError("old-xen needs --debian 12")
+
+    def make(folder: Path) -> None:
+        contained("mmdebstrap", "--variant=extract", f"--include={OLD_XEN}", "bookworm", folder / "root", limit=600)
+        (folder / "xen").write_bytes(gzip.decompress(max(folder.glob("root/boot/xen-*.gz")).read_bytes()))
+        shutil.rmtree(folder / "root")
+
+    return cached("debian12/old-xen", digest(OLD_XEN), make) / "xen"
 
 
 def unpack_kernel(image: bytes) -> bytes:

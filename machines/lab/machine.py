@@ -32,6 +32,8 @@ class Spec:
     image: str
     boot: str
     key: str
+    # Instead of the one in `boot`.
+    hypervisor: str = ""
 
     @classmethod
     def read(cls, folder: Path) -> Self:
@@ -118,4 +120,8 @@ class Machine:
             kernel, append, initrd = "xen", XEN_OPTIONS, f"{boot}/vmlinux {linux} console=hvc0,{boot}/initrd"
         else:
             kernel, append, initrd = "vmlinux", f"{linux} console=ttyS0", f"{boot}/initrd"
-        return [*text.split(), "-kernel", f"{boot}/{kernel}", "-append", append, "-initrd", initrd]
+        if self.spec.hypervisor:
+            # libvirt 9 has no model for the emulated AMD processor under Xen.
+            text += " -cpu max,-vmx,-svm,vendor=GenuineIntel"
+        kernel = self.spec.hypervisor or f"{boot}/{kernel}"
+        return [*text.split(), "-kernel", kernel, "-append", append, "-initrd", initrd]

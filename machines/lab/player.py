@@ -59,6 +59,9 @@ class Player:
                 images.image(self.build, kind)
                 self.began = self.mark = time.monotonic()
                 control.up(self.build, kind, int(count), xen=bool(rest), stays=self.stays)
+            case ["machines", "1" | "2" | "3" as count, kind, "old-xen"] if kind in images.KINDS:
+                hypervisor = str(images.old_xen(self.build.debian))
+                control.up(self.build, kind, int(count), xen=True, stays=self.stays, hypervisor=hypervisor)
             case ["resume", name]:
                 self.resume(SOURCES / "stands" / name)
             case ["kill" | "boot" as verb, *hosts] if hosts:
