@@ -56,3 +56,13 @@ pub(crate) fn summary(output: &str) -> String {
     let first = first.unwrap_or(lines.len().saturating_sub(REASON_LINES));
     lines[first..lines.len().min(first + REASON_LINES)].join("; ")
 }
+
+/// One of the cluster's tools, which are modes of this executable.
+pub(crate) fn tool(words: &[&str], deadline: Deadline) -> Result<String, String> {
+    run(Command::new("/proc/self/exe").args(words), deadline).map(|text| text.trim().to_owned())
+}
+
+/// The text as one word for a shell.
+pub(crate) fn quoted(text: &str) -> String {
+    format!("'{}'", text.replace('\'', r"'\''"))
+}

@@ -7,12 +7,13 @@ use super::config::Config;
 use super::guest::{Guest, State, pause};
 use super::notes::Note;
 use super::parameters::{Parameters, parse_name};
+use super::sizing;
 use super::transfer::Transfer;
 use super::xl::{self, Domain, Xl};
-use super::{program, sizing};
 use crate::deadline::Deadline;
 use crate::operation::Operation;
 use crate::outcome::{AgentError, OcfCode};
+use crate::program;
 
 /// A guest that is still booting misses a request to shut down.
 const SHUTDOWN_INTERVAL: Duration = Duration::from_secs(10);

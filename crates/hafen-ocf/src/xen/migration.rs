@@ -15,10 +15,11 @@ use super::guest::{Guest, State};
 use super::notes::Note;
 use super::transfer::Transfer;
 use super::xl::Domain;
-use super::{program, sizing, target};
+use super::{sizing, target};
 use crate::deadline::Deadline;
 use crate::operation::Operation;
 use crate::outcome::AgentError;
+use crate::program;
 
 pub(super) const NO_SHADOW_PAGING: &str = "this Xen has no shadow paging and cannot live-migrate PV guests. \
     'op migrate_to on-fail=restart' allows stop and start instead. Or make the guest PVH or HVM";

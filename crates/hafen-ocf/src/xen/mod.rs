@@ -8,12 +8,11 @@ mod migration;
 mod naming;
 mod notes;
 pub(crate) mod parameters;
-mod program;
 mod sizing;
 mod target;
 mod transfer;
 mod watchers;
-mod xl;
+pub(crate) mod xl;
 
 use hafen_protocol::handover::Step;
 

@@ -1,9 +1,9 @@
 //! `allow_mem_management` and `autoset_utilization_*`. Their failures are warnings: the guest runs without them.
 
 use super::guest::{Guest, State};
-use super::program::tool;
 use super::xl::{Domain, Xl};
 use crate::outcome::AgentError;
+use crate::program::tool;
 
 /// Ballooning a guest further is likely to crash it.
 const SHARE_MINIMUM_MIB: u64 = 128;

@@ -5,9 +5,9 @@ use std::process::Command;
 use serde_json::Value;
 
 use super::guest::{Guest, base_name};
-use super::program::{self, quoted};
 use super::xl::{Domain, Info};
 use crate::outcome::AgentError;
+use crate::program::{self, quoted};
 
 /// It never asks, and notices a dead target. Its connection is not shared, so that it ends with the process.
 pub(super) const SSH_OPTIONS: [&str; 5] = [

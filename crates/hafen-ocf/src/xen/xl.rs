@@ -7,17 +7,17 @@ use std::{fs, io};
 
 use serde_json::Value;
 
-use super::program;
 use crate::deadline::Deadline;
 use crate::outcome::AgentError;
+use crate::program;
 
 /// In `/sys/hypervisor/properties/features`.
 const FEATURE_DOM0: u64 = 1 << 11;
 
 /// A row of `xl list`.
-pub(super) struct Domain {
-    pub(super) name: String,
-    pub(super) id: u32,
+pub(crate) struct Domain {
+    pub(crate) name: String,
+    pub(crate) id: u32,
     pub(super) memory_mib: u64,
     pub(super) cpus: u64,
     /// Running, blocked, paused, shut down, the reason of that, dying: `-b----`, `---ss-`.
@@ -47,7 +47,7 @@ impl Domain {
         Some(Self { name: rest.trim().to_owned(), id, memory_mib, cpus, flags, has_run })
     }
 
-    pub(super) fn is_paused(&self) -> bool {
+    pub(crate) fn is_paused(&self) -> bool {
         self.flags[2] == b'p'
     }
 }
@@ -69,8 +69,8 @@ impl Info {
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Xl {
-    pub(super) deadline: Deadline,
+pub(crate) struct Xl {
+    pub(crate) deadline: Deadline,
 }
 
 impl Xl {
@@ -78,18 +78,18 @@ impl Xl {
         Self { deadline: self.deadline.at_most(span) }
     }
 
-    pub(super) fn run(self, command: &str, words: &[&str]) -> Result<String, AgentError> {
+    pub(crate) fn run(self, command: &str, words: &[&str]) -> Result<String, AgentError> {
         program::run(Command::new("xl").arg(command).args(words), self.deadline)
             .map_err(|why| AgentError::generic(format!("xl {command} failed: {why}")))
     }
 
     /// By id: `xl` could take a name for an id or an option, and a migration renames domains.
-    pub(super) fn on(self, domain: &Domain, command: &str, words: &[&str]) -> Result<(), AgentError> {
+    pub(crate) fn on(self, domain: &Domain, command: &str, words: &[&str]) -> Result<(), AgentError> {
         self.run(command, &[&[domain.id.to_string().as_str()], words].concat()).map(drop)
     }
 
     /// All domains but Domain-0.
-    pub(super) fn guests(self) -> Result<Vec<Domain>, AgentError> {
+    pub(crate) fn guests(self) -> Result<Vec<Domain>, AgentError> {
         let text = match self.run("list", &[]) {
             Err(_) if is_no_xen_host() => return Ok(Vec::new()),
             answer => answer?,
