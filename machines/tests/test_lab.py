@@ -7,7 +7,7 @@ from lab import scenario
 from lab.common import PROJECT, SOURCES, LabError
 from lab.heartbeats import Heartbeats
 
-GUIDE = ["install", "fencing", "pacemaker", "upgrade", "failures"]
+GUIDE = ["install", "fencing", "pacemaker", "upgrade", "failures", "xen"]
 
 
 def seen(*beats):
@@ -55,5 +55,5 @@ class Guide(unittest.TestCase):
         for page in GUIDE:
             lines = (PROJECT / f"docs/{page}.md").read_text().splitlines()
             commands = [line.strip() for line in lines if scenario.COMMAND.fullmatch(line.strip())]
-            self.assertGreater(len(commands), 5, page)
+            self.assertGreater(len(commands), 1 if page == "xen" else 5, page)
             self.assertEqual([command for command in commands if command not in steps], [], page)
