@@ -3,8 +3,8 @@
 
 mod adopt;
 mod broken;
-mod figures;
 mod channel;
+mod figures;
 mod leases;
 mod life;
 mod stand;
@@ -36,6 +36,9 @@ fn full_figures_of_pause_and_recovery() {
 #[test]
 fn full_figures_of_monitors() {
     figures::cost_of_monitors();
+}
+
+#[test]
 fn full_channel_admits_only_the_clusters_hosts() {
     channel::admits_only_the_clusters_hosts();
 }
