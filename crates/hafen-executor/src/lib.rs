@@ -15,8 +15,10 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 pub mod client;
+mod config;
 mod connection;
 pub mod engine;
+mod excerpt;
 mod frame;
 mod guard;
 mod hung;
@@ -28,4 +30,5 @@ mod surroundings;
 pub mod watchdog;
 pub mod wire;
 
-pub use server::{ExecutorConfig, ExecutorError, run};
+pub use config::{ExecutorConfig, QuickCheck};
+pub use server::{ExecutorError, run};

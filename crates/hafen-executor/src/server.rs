@@ -6,7 +6,9 @@ use std::io;
 use std::path::PathBuf;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use hafen_agents::{Agents, FenceInvocation, Invocation, NotStarted, Outcome, RunningAgent, metadata_of};
+use hafen_agents::{
+    Agents, FenceInvocation, Invocation, NotStarted, OcfExitCode, OpStatus, RunningAgent, metadata_of,
+};
 use hafen_sys::{ProcessIdentity, become_subreaper, boot_id, reap_child};
 use tokio::net::UnixListener;
 use tokio::signal::unix::{SignalKind, signal};
@@ -15,38 +17,18 @@ use tokio::task::JoinHandle;
 use tokio::time::sleep_until;
 use tracing::{error, info, warn};
 
+use crate::config::{ExecutorConfig, QuickCheck};
 use crate::connection::{DaemonConnection, Incoming, serve};
 use crate::engine::{Engine, Input, Now, Output};
+use crate::excerpt::end_of;
 use crate::guard::Guard;
 use crate::hung::Pulse;
 use crate::journal::Journal;
 use crate::ledger::RunOfAgent;
 use crate::recovery::end_left_processes;
 use crate::surroundings::{adopted_children, is_allowed, is_shutting_down, listen};
-use crate::watchdog::{WatchdogConfig, Wish};
-use crate::wire::{
-    End, Event, FenceOperation, Operation, OperationKey, PROTOCOL_VERSION, Request, STDERR_EXCERPT_BYTES,
-    STDOUT_EXCERPT_BYTES,
-};
-
-/// What an executor is to do.
-#[derive(Clone, Debug)]
-pub struct ExecutorConfig {
-    /// Its socket. A file of that name that nobody listens on is replaced.
-    pub socket: PathBuf,
-    /// Its journal. Best on a file system that does not survive the host, such as `/run`.
-    pub journal: PathBuf,
-    /// Where agents are.
-    pub agents: Agents,
-    /// Agents of resources that run at the same time, at most. Fence agents do not count.
-    pub concurrent_runs_limit: usize,
-    /// The host's watchdog, if it has one.
-    pub watchdog: Option<WatchdogConfig>,
-    /// How long the watchdog is fed without a word of the daemon, in milliseconds.
-    pub daemon_restart_timeout_ms: u64,
-    /// A daemon that has reported, and then says nothing for so long, is ended. Nothing: it may hang for ever.
-    pub hung_daemon_limit: Option<Duration>,
-}
+use crate::watchdog::Wish;
+use crate::wire::{End, Event, FenceOperation, Operation, OperationKey, PROTOCOL_VERSION, Request};
 
 /// Why an executor cannot go on.
 #[derive(Debug, thiserror::Error)]
@@ -109,6 +91,7 @@ pub fn run(config: ExecutorConfig) -> Result<(), ExecutorError> {
         let shell = Shell {
             guard,
             hung_daemon_limit: config.hung_daemon_limit,
+            quick_check: config.quick_check,
             engine,
             journal,
             agents: config.agents,
@@ -150,12 +133,14 @@ impl Clock {
 #[derive(Debug)]
 enum Ended {
     Run { run: u64, pid: Option<u32>, end: End },
+    Check { run: u64, call_id: u64, operation: Box<Operation>, has_passed: bool },
     Metadata { connection: u64, request_id: u64, pid: Option<u32>, outcome: Result<String, String> },
 }
 
 struct Shell {
     guard: Guard,
     hung_daemon_limit: Option<Duration>,
+    quick_check: fn(&Operation) -> Option<QuickCheck>,
     engine: Engine,
     journal: Journal,
     agents: Agents,
@@ -341,7 +326,7 @@ impl Shell {
                         error!(%error, "the journal cannot be written");
                     }
                 }
-                Output::Run(run, call_id, operation) => self.run_agent(run, call_id, operation),
+                Output::Run(run, call_id, operation) => self.check_or_run(run, call_id, operation),
                 Output::RunFence(run, call_id, operation) => self.run_fence_agent(run, call_id, operation),
                 Output::Send(event) => self.tell(&event),
                 Output::Exit => return true,
@@ -353,6 +338,21 @@ impl Shell {
             warn!(%error, "the journal could not be rewritten");
         }
         false
+    }
+
+    fn check_or_run(&mut self, run: u64, call_id: u64, operation: Operation) {
+        if operation.task == "monitor"
+            && operation.interval_ms > 0
+            && let Some(check) = (self.quick_check)(&operation)
+        {
+            let (ended, operation) = (self.ended.clone(), Box::new(operation.clone()));
+            let work =
+                move || ended.send(Ended::Check { run, call_id, operation, has_passed: check() }).is_ok();
+            if std::thread::Builder::new().spawn(work).is_ok() {
+                return;
+            }
+        }
+        self.run_agent(run, call_id, operation);
     }
 
     fn run_agent(&mut self, run: u64, call_id: u64, operation: Operation) {
@@ -441,6 +441,13 @@ impl Shell {
 
     fn ended(&mut self, ended: Ended) {
         match ended {
+            Ended::Check { run, has_passed: true, .. } => {
+                return self.feed(Input::Ended(
+                    run,
+                    End::bare(OcfExitCode::OK, OpStatus::Done, None, self.clock.now()),
+                ));
+            }
+            Ended::Check { run, call_id, operation, .. } => self.run_agent(run, call_id, *operation),
             Ended::Run { run, pid, end } => {
                 self.own.retain(|own| Some(*own) != pid);
                 self.feed(Input::Ended(run, end));
@@ -470,30 +477,4 @@ async fn until(due: Option<Instant>) {
         Some(due) => sleep_until(due.into()).await,
         None => std::future::pending().await,
     }
-}
-
-/// An outcome as it goes over the wire.
-fn end_of(outcome: Outcome, started_at_seconds: u64) -> End {
-    let Outcome { rc, status: op_status, exit_reason, stdout, stderr, exec_time, .. } = outcome;
-    let stdout = beginning(&stdout, STDOUT_EXCERPT_BYTES).to_owned();
-    let stderr = ending(&stderr, STDERR_EXCERPT_BYTES).to_owned();
-    End {
-        rc,
-        op_status,
-        exit_reason,
-        stdout,
-        stderr,
-        started_at_seconds,
-        exec_time_ms: exec_time.as_millis() as u64,
-    }
-}
-
-fn beginning(text: &str, limit_bytes: usize) -> &str {
-    let cut = (0..=limit_bytes.min(text.len())).rev().find(|cut| text.is_char_boundary(*cut));
-    &text[..cut.unwrap_or_default()]
-}
-
-fn ending(text: &str, limit_bytes: usize) -> &str {
-    let cut = (text.len().saturating_sub(limit_bytes)..=text.len()).find(|cut| text.is_char_boundary(*cut));
-    &text[cut.unwrap_or_default()..]
 }

@@ -28,6 +28,7 @@ mod xen;
 use std::collections::BTreeMap;
 use std::path::Path;
 
+pub use libvirt::quick::quick_check;
 pub use outcome::{AgentError, OcfCode};
 
 /// Before the name of a parameter in the environment.

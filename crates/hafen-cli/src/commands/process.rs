@@ -53,6 +53,10 @@ pub(super) fn executor(options: ExecutorOptions) -> anyhow::Result<ExitCode> {
         watchdog,
         daemon_restart_timeout_ms: options.daemon_restart_timeout,
         hung_daemon_limit: Some(HUNG_DAEMON_LIMIT),
+        quick_check: |operation| {
+            let agent = Some(&operation.agent).filter(|agent| agent.provider.as_deref() == Some("hafen"))?;
+            Some(Box::new(hafen_ocf::quick_check(&agent.kind, &operation.resource, &operation.parameters)?))
+        },
     };
     hafen_executor::run(config)?;
     Ok(ExitCode::SUCCESS)

@@ -32,6 +32,7 @@ pub(crate) fn executor_process() {
         ..AgentPaths::default()
     };
     let config = ExecutorConfig {
+        quick_check: |_| None,
         socket: folder.join("socket"),
         journal: folder.join("journal/executor"),
         agents: Agents { paths, ..Agents::default() },

@@ -8,6 +8,7 @@ mod lifecycle;
 mod migration;
 pub(crate) mod parameters;
 mod qemu;
+pub(crate) mod quick;
 mod state;
 mod wire;
 mod xen;

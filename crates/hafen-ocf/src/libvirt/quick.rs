@@ -1,0 +1,48 @@
+//! The usual answer of a monitor, "it runs", found inside the executor on a connection that stays open.
+
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use super::client::Client;
+use super::identity::Identity;
+use super::parameters::{Driver, Parameters};
+use super::state::State;
+use crate::PARAMETER;
+use crate::deadline::Deadline;
+
+/// After this time the agent takes over.
+const LIMIT: Duration = Duration::from_millis(500);
+
+static CONNECTION: Mutex<Option<(Driver, Client)>> = Mutex::new(None);
+
+/// A check that is true only if the monitor of `ocf:hafen:AGENT` would succeed. Most agents have none.
+pub fn quick_check(
+    agent: &str,
+    resource: &str,
+    parameters: &BTreeMap<String, String>,
+) -> Option<impl FnOnce() -> bool + use<>> {
+    if agent != "libvirt" {
+        return None;
+    }
+    let (parameters, _) =
+        Parameters::from_variables(|name| parameters.get(name.strip_prefix(PARAMETER)?).cloned());
+    let resource = resource.to_owned();
+    parameters
+        .monitor_scripts
+        .is_empty()
+        .then_some(move || state(&resource, parameters.driver) == Some(State::Running))
+}
+
+fn state(resource: &str, driver: Driver) -> Option<State> {
+    let (identity, deadline) = (Identity::noted(resource)?, Deadline::after(LIMIT));
+    let mut kept = CONNECTION.lock().ok()?;
+    let mut client = match kept.take() {
+        Some((opened, client)) if opened == driver => client,
+        _ => Client::open(driver.uri(), deadline).ok()?,
+    };
+    let domain = client.until(deadline).find(&identity).ok()??;
+    let state = client.state(&domain).ok()?;
+    *kept = Some((driver, client));
+    state.map(State::of)
+}
