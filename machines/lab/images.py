@@ -18,7 +18,13 @@ SUITES = {"12": "bookworm", "13": "trixie"}
 KINDS = {
     "bare": [],
     "hafen": ["hafen", "hafen-pacemaker"],
-    "libvirt-xen": ["hafen", "hafen-pacemaker", "libvirt-daemon-system", "libvirt-clients", "libvirt-daemon-driver-xen"],
+    "libvirt-xen": [
+        "hafen",
+        "hafen-pacemaker",
+        "libvirt-daemon-system",
+        "libvirt-clients",
+        "libvirt-daemon-driver-xen",
+    ],
     "pacemaker": ["pacemaker", "pacemaker-cli-utils", "crmsh"],
 }
 # Debian 12's last hypervisor with shadow paging, which the live migration of PV guests needs.
