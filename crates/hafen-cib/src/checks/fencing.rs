@@ -8,7 +8,9 @@ use crate::views::{FencingDevice, Resource};
 /// Agents whose resources write to storage that several hosts reach: two of them at a time destroy it. By provider and
 /// type; a type that ends in `*` stands for all that begin so.
 const SHARED_STORAGE_AGENTS: &[(&str, &str)] = &[
+    ("hafen", "libvirt"),
     ("hafen", "qemu"),
+    ("hafen", "xen"),
     ("heartbeat", "Xen"),
     ("heartbeat", "VirtualDomain"),
     ("heartbeat", "Filesystem"),
