@@ -19,7 +19,13 @@ KINDS = {
     "libvirt": ["hafen", "hafen-pacemaker", "libvirt-daemon-system", "libvirt-clients"],
     "bare": [],
     "hafen": ["hafen", "hafen-pacemaker"],
-    "libvirt-xen": ["hafen", "hafen-pacemaker", "libvirt-daemon-system", "libvirt-clients", "libvirt-daemon-driver-xen"],
+    "libvirt-xen": [
+        "hafen",
+        "hafen-pacemaker",
+        "libvirt-daemon-system",
+        "libvirt-clients",
+        "libvirt-daemon-driver-xen",
+    ],
     "pacemaker": ["pacemaker", "pacemaker-cli-utils", "crmsh"],
 }
 # Debian 12's last hypervisor with shadow paging, which the live migration of PV guests needs.
