@@ -4,6 +4,7 @@
 mod adopt;
 mod broken;
 mod channel;
+mod figures;
 mod leases;
 mod life;
 mod stand;
@@ -25,6 +26,16 @@ fn agent_killed_in_transfer() {
 #[test]
 fn target_libvirtd_hangs_in_hand_over() {
     broken::target_libvirtd_hangs();
+}
+
+#[test]
+fn full_figures_of_pause_and_recovery() {
+    figures::pause_and_recovery();
+}
+
+#[test]
+fn full_figures_of_monitors() {
+    figures::cost_of_monitors();
 }
 
 #[test]
