@@ -367,7 +367,7 @@ fn is_failure(result: &OperationResult) -> bool {
     result.op_status != STATUS_DONE || result.order.expected_rc() != Some(result.rc)
 }
 
-fn record_of(result: &OperationResult, uname: &str, call_id: u64) -> OperationRecord {
+pub(crate) fn record_of(result: &OperationResult, uname: &str, call_id: u64) -> OperationRecord {
     let order = &result.order;
     // A reload leaves the record of a start with the new parameters; one that failed, of a look at the resource.
     let (task, operation_key) = match order.task.as_str() {

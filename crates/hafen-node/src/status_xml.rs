@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hafen_cib::{Cib, Document, NodeId};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{Execute, HostStatus, ResourceHistory};
-use hafen_scheduler::LEFT_ALONE;
+use hafen_scheduler::{FAILED_MIGRATION, LEFT_ALONE};
 
 use self::operation::Operation;
 use crate::replica::HostState;
@@ -202,6 +202,11 @@ fn write_host(
     }
     for (_, order) in snapshot.status.arriving.iter().filter(|(resource, _)| unknown(resource)) {
         write_unknown_arrival(document, operation, resources, &place, order, snapshot.uname);
+    }
+    for (resource, broken) in &snapshot.status.broken_migrations {
+        let element = document.append_new(state, FAILED_MIGRATION).with("id", resource).node();
+        let record = crate::history::record_of(&broken.failure, snapshot.uname, 0);
+        operation::write(document, operation, element, &record.operation_key, &record);
     }
 }
 

@@ -59,10 +59,38 @@ fn the_guest_stays_is_monitored_and_is_tried_again_after_growing_pauses() {
     assert_eq!(done_after(&mut world, 50), ROLLED_BACK);
     assert!(settled(&world, 3) && world.status(3).failures[0].contains("stays on host1"));
     assert_eq!(world.agents.watched(1, "vm1"), [10_000]);
+    let why = hafen_scheduler::explain::explain(&world.node(3).live_cib(), 0, "vm1", None).expect("known");
+    assert!(why.to_text().contains("migration of vm1 to host2 failed"));
     assert_eq!(done_after(&mut world, 120), ROLLED_BACK);
     world.agents.work(1, "vm1", "migrate_to");
     assert_eq!(done_after(&mut world, 30), "1 to, 2 from, 1 stop");
     assert_eq!(world.status(3).failures, Vec::<String>::new());
+}
+
+#[test]
+fn a_guest_that_a_mistyped_file_hid_is_found_after_the_correction() {
+    let guest = |file: &str| Edit::Put {
+        section: "resources".into(),
+        xml: format!(
+            r#"<primitive id="web" class="ocf" provider="hafen" type="libvirt">
+            <instance_attributes id="w"><nvpair id="w1" name="config" value="{file}"/></instance_attributes>
+            <meta_attributes id="wm"><nvpair id="w2" name="resource-stickiness" value="9"/></meta_attributes></primitive>"#
+        ),
+    };
+    for hidden_on in 1..=3 {
+        let mut world = World::new(3, MACHINES);
+        world.until("all run", |world| settled(world, 1));
+        (1..=3).for_each(|host| world.agents.fail(host, "web", "start", 5));
+        change(&mut world, guest("/wbe.xml"));
+        world.pass(5000);
+        (1..=3).for_each(|host| world.agents.work(host, "web", "start"));
+        world.appears(hidden_on, "web");
+        world.ran.clear();
+        change(&mut world, guest("/web.xml"));
+        world.pass(5000);
+        assert!(world.ran.iter().all(|(_, task, _)| task == "monitor"), "{:?}", world.ran);
+        assert!(settled(&world, 1) && running_on(&world, "web") == [hidden_on]);
+    }
 }
 
 #[test]

@@ -85,6 +85,21 @@ impl<'a> Cluster<'a> {
         }
         if active {
             self.check_operations(resource, node, history);
+        } else if self.rsc(resource).running_on.is_empty() {
+            self.doubt_absence(resource, node, history);
+        }
+    }
+
+    /// A guest that was looked for with other parameters, such as a mistyped file, may run there after all. It is probed again.
+    fn doubt_absence(&mut self, resource: ResourceId, node: NodeIndex, history: Element<'a>) {
+        let known = self.rsc(resource);
+        if known.provider.as_deref() == Some("hafen")
+            && matches!(known.type_.as_str(), "libvirt" | "xen")
+            && record::sorted(history)
+                .last()
+                .is_some_and(|last| self.ran_with_other_parameters(resource, node, last))
+        {
+            self.rsc_mut(resource).known_on.remove(&node);
         }
     }
 

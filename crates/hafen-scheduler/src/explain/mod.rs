@@ -171,6 +171,7 @@ pub fn explain(cib: &Cib, now: u64, resource: &str, host: Option<&str>) -> Resul
         ..Explanation::default()
     };
     for &part in shown {
+        explanation.notes.extend(cluster.failed_migration_note(part));
         let hosts = cluster.standings(part, &ledger);
         let role = roles.get(part.0 as usize).copied().unwrap_or_default();
         explanation.parts.push(cluster.part(part, role, hosts, asked_host, &ledger));

@@ -3,6 +3,7 @@
 pub(crate) mod blank;
 mod bundle;
 pub(crate) mod constraints;
+pub(crate) mod failed_migrations;
 pub(crate) mod failures;
 mod find;
 pub(crate) mod history;

@@ -31,6 +31,7 @@ impl<'a> Cluster<'a> {
             for (node, state) in &states {
                 let known = self.node(*node);
                 if known.has_connection == remote && (all || known.online) {
+                    self.unpack_failed_migrations(*node, *state);
                     for (at, record) in records(*state).enumerate() {
                         self.unpack_record(*node, record, guesses.at(at));
                     }

@@ -117,6 +117,11 @@ impl World {
         self.result(host, *order, rc);
     }
 
+    /// Somebody starts a resource past the cluster.
+    pub(crate) fn appears(&mut self, host: u32, resource: &str) {
+        self.hosts.get_mut(&HostId(host)).expect("a host").active.insert(resource.to_owned());
+    }
+
     /// A resource ends by itself, and nobody has looked yet.
     pub(crate) fn dies(&mut self, host: u32, resource: &str) {
         let state = self.hosts.get_mut(&HostId(host)).expect("a host");

@@ -1,0 +1,30 @@
+//! Migrations that failed and left the guest where it was. They are shown as failures, and change no decision.
+
+use hafen_cib::xml::Element;
+
+use crate::model::{Cluster, NodeIndex, ResourceId};
+
+/// A child of `node_state` with the id of a resource. It holds the `lrm_rsc_op` of the failed `migrate_to`.
+pub const FAILED_MIGRATION: &str = "failed_migration";
+
+impl<'a> Cluster<'a> {
+    pub(super) fn unpack_failed_migrations(&mut self, node: NodeIndex, state: Element<'a>) {
+        let operations = state.children_named(FAILED_MIGRATION).flat_map(Element::children);
+        self.failed_operations.extend(operations.map(|operation| (node, operation)));
+    }
+
+    /// What explanations say about it.
+    pub(crate) fn failed_migration_note(&self, resource: ResourceId) -> Option<String> {
+        let id = &self.rsc(resource).id;
+        let (_, operation) = self.failed_operations.iter().find(|(_, operation)| {
+            operation
+                .parent()
+                .is_some_and(|parent| parent.name() == FAILED_MIGRATION && parent.id() == Some(id))
+        })?;
+        let (target, reason) = (operation.attribute("migrate_target")?, operation.attribute("exit-reason")?);
+        let reason = if reason.is_empty() { String::new() } else { format!(" ({reason})") };
+        Some(format!(
+            "The last migration of {id} to {target} failed{reason}. `hafen status` says when it is tried again."
+        ))
+    }
+}
