@@ -97,7 +97,11 @@ pub(crate) fn is_checked_and_repaired() -> Option<()> {
     has(&text, "not set up on host1");
     has(&stand.run("host1", "hafen vm setup"), "autostart of vm1 is now off");
     assert_eq!(stand.run("host2", "virsh list --all --autostart --name"), "vm2");
+    has(&check(&stand), "on host2 can run a second copy of vm1");
+    stand.run("host2", "virsh undefine --keep-nvram --keep-tpm vm1");
     is_fine(check(&stand));
+    std::fs::write(ours, "").expect("emptied");
+    has(&check(&stand), "vm1 cannot start on host2");
     stand.runs_on("host1", 1);
     Some(())
 }

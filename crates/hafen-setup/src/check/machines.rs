@@ -22,6 +22,7 @@ pub(super) fn judge(situation: &Situation, lines: &mut Lines) {
     if let Some(cib) = &situation.cib {
         agents(survey, cib, &migrating, lines);
     }
+    definitions(survey, lines);
     if survey.libvirts().next().is_none() {
         return;
     }
@@ -35,6 +36,23 @@ pub(super) fn judge(situation: &Situation, lines: &mut Lines) {
     expiry(survey, situation.now, level, lines);
     settings(survey, lines);
     leases(survey, lines);
+}
+
+fn definitions(survey: &Survey, lines: &mut Lines) {
+    for (host, facts) in &survey.hosts {
+        if !facts.undefined.is_empty() {
+            let what = format!(
+                "{} cannot start on {host}: the file is missing, empty or damaged",
+                names(&facts.undefined)
+            );
+            lines.warning(Topic::Machines, what, "Restore the file, or mount the storage that holds it");
+        }
+        if !facts.defined_twice.is_empty() {
+            let what =
+                format!("`virsh start` on {host} can run a second copy of {}", names(&facts.defined_twice));
+            lines.warning(Topic::Machines, what, "Run `virsh undefine --keep-nvram --keep-tpm NAME` there");
+        }
+    }
 }
 
 fn channel(survey: &Survey, level: Level, lines: &mut Lines) {

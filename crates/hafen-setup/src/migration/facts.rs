@@ -20,6 +20,10 @@ pub struct VmFacts {
     pub agents: Vec<String>,
     /// The resources that libvirtd starts at boot.
     pub autostart: Vec<String>,
+    /// The resources whose files are missing or unusable.
+    pub undefined: Vec<String>,
+    /// The resources of which libvirt has its own definition.
+    pub defined_twice: Vec<String>,
     /// The resources that are guests of libvirt's Xen driver.
     pub libvirt_xen: Vec<String>,
     /// The resources that are PV guests, if this host's Xen cannot migrate those.
@@ -66,6 +70,8 @@ pub(super) fn gather(host: &Host, guests: &[Guest], targets: &[String]) -> Resul
             libvirt,
             agents: agents(&host.paths),
             autostart: ids(|guest, paths| guest.autostart(paths).is_some()),
+            undefined: ids(Guest::lacks_definition),
+            defined_twice: ids(Guest::is_defined_twice),
             libvirt_xen: ids(Guest::is_libvirt_xen),
             immovable_pv: pv.unwrap_or_default(),
         })

@@ -32,15 +32,34 @@ pub(super) fn of(cib: &Cib) -> Vec<Guest> {
 
 impl Guest {
     fn domain(&self, paths: &Paths) -> Option<Document> {
-        Document::parse_bytes(&disk::read(&paths.at(&self.file)).ok()?).ok()
+        Document::parse_bytes(&hafen_cib::text::plain(disk::read(&paths.at(&self.file)).ok()?).ok()?).ok()
+    }
+
+    fn name(&self, paths: &Paths) -> Option<String> {
+        Some(self.domain(paths)?.root().child("name")?.text().trim().to_owned())
+            .filter(|name| !name.contains('/'))
+    }
+
+    /// Whether its file is missing or unusable here.
+    pub(super) fn lacks_definition(&self, paths: &Paths) -> bool {
+        match self.is_xl {
+            true => !disk::read(&paths.at(&self.file)).is_ok_and(|bytes| !bytes.is_empty()),
+            false => self.name(paths).is_none(),
+        }
+    }
+
+    /// Whether libvirt has a definition of its own, from which `virsh start` would run it.
+    pub(super) fn is_defined_twice(&self, paths: &Paths) -> bool {
+        let files = |name| ["qemu", "libxl"].map(|driver| format!("/etc/libvirt/{driver}/{name}.xml"));
+        self.name(paths).into_iter().flat_map(files).any(|file| file != self.file && paths.at(file).exists())
     }
 
     /// The domain's name and the link by which libvirtd starts it at boot, if there is one.
     pub(super) fn autostart(&self, paths: &Paths) -> Option<(String, PathBuf)> {
-        let name = self.domain(paths)?.root().child("name")?.text().trim().to_owned();
+        let name = self.name(paths)?;
         let links =
             ["qemu", "libxl"].map(|driver| paths.at(format!("/etc/libvirt/{driver}/autostart/{name}.xml")));
-        let link = links.into_iter().find(|link| !name.contains('/') && link.is_symlink())?;
+        let link = links.into_iter().find(|link| link.is_symlink())?;
         Some((name, link))
     }
 
