@@ -1,4 +1,4 @@
-//! Shell: Hafen's own agents. `ocf:hafen:qemu` runs a virtual machine, `qemu-receiver` lets one arrive by live
+//! Shell: Hafen's own agents. `ocf:hafen:libvirt`, `xen` and `qemu` run virtual machines, `qemu-receiver` lets one of the last arrive by live
 //! migration, `ocf:hafen:ping` tells which addresses a host reaches, `fence_hafen_lab` speaks to the lab's power switch, and
 //! `systemd` has units started and stopped.
 //!
@@ -80,7 +80,7 @@ pub fn agent_of(program: &Path) -> Option<&str> {
 /// Runs an action of an agent with the parameters of the environment (or, for a fence agent, of standard input), and
 /// returns its exit status.
 ///
-/// `qemu` and `ping` take OCF's actions; `qemu-receiver` the path of its socket, and does not return while it works;
+/// [`RESOURCE_AGENTS`] take OCF's actions; `qemu-receiver` the path of its socket, and does not return while it works;
 /// `fence_hafen_lab` its action, or nothing when that is on standard input; `kvm-works` a kernel, prints `yes` or `no`;
 /// `systemd` an action on the unit that `OCF_RESOURCE_TYPE` names, or `list`.
 pub fn main(name: &str, action: &str) -> i32 {

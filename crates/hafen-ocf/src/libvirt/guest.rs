@@ -112,10 +112,9 @@ impl Guest {
             deadline.poll(|| self.ask(deadline).ok()).ok_or_else(|| format!("{error}, also after a restart"))
         });
         match answer {
-            Ok(sight) if sight.state != State::Off || self.parameters.driver == Driver::Xen => Ok(sight),
+            Ok(sight) if sight.state != State::Off => Ok(sight),
             Ok(sight) => {
-                let direct = self
-                    .look_directly("its QEMU process exists, but libvirtd has lost track of it".to_owned())?;
+                let direct = self.look_directly("libvirtd has lost track of it".to_owned())?;
                 Ok(if direct.state == State::Off { sight } else { direct })
             }
             Err(why) => self.look_directly(why),
@@ -146,8 +145,10 @@ impl Guest {
                 by_libvirt();
                 qemu::end(&processes, self.deadline).map_err(failed)?;
             }
-            Driver::Xen if by_libvirt() => {}
-            Driver::Xen => xen::destroy(&self.identity, self.deadline).map_err(failed)?,
+            Driver::Xen => {
+                by_libvirt();
+                xen::destroy(&self.identity, self.deadline).map_err(failed)?;
+            }
         }
         Identity::forget(&self.parameters.resource);
         Ok(())
