@@ -32,4 +32,6 @@ get install --download-only --no-install-recommends -t "$release" "$leases" \
 for package in "$work"/archives/*.deb; do
     dpkg-deb --fsys-tarfile "$package" | tar -x --keep-directory-symlink -C "$work/root"
 done
+# The package makes this link when it is installed. Newer releases of libvirtd do not start without it.
+ln -s iptables-nft "$work/root/usr/sbin/iptables"
 mv "$work/root" "$folder"
