@@ -18,7 +18,7 @@ pub(super) fn is_own(agent: &AgentName) -> bool {
 /// There is none of that name; those that there are.
 pub(super) fn metadata(agent: &AgentName) -> Result<String, String> {
     hafen_ocf::metadata(&agent.kind).ok_or_else(|| {
-        let known = hafen_ocf::RESOURCE_AGENTS.map(|kind| format!("ocf:{PROVIDER}:{kind}")).join(" and ");
+        let known = hafen_ocf::RESOURCE_AGENTS.map(|kind| format!("ocf:{PROVIDER}:{kind}")).join(", ");
         format!("there is no agent {agent}: there are {known}")
     })
 }

@@ -217,7 +217,7 @@ fn in_switch_over(report: &mut StatusReport) {
     for host in report.hosts.iter_mut().filter(|host| host.state == "daemon lost") {
         host.reason = "it is not switched over from Pacemaker yet".to_owned();
     }
-    if report.hosts.iter().any(|host| !["online", "standby", "maintenance"].contains(&host.state.as_str())) {
+    if report.hosts.iter().any(|host| !host.is_member()) {
         for resource in report.resources.iter_mut().filter(|resource| resource.state == "stopped") {
             (resource.state, resource.reason) =
                 ("unknown".to_owned(), "not all hosts have reported".to_owned());

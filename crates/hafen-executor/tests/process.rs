@@ -317,3 +317,19 @@ async fn told_to_end_it_awaits_its_agents_and_reaps_orphans() {
     assert!(matches!(daemon.end().await, ClientError::Closed));
     assert!(host.executor.take().expect("it runs").wait().expect("it ends").success());
 }
+
+#[tokio::test]
+async fn a_quick_check_stands_in_only_for_a_recurring_monitor_that_succeeds() {
+    let mut host = Host::new();
+    host.start();
+    let mut daemon = host.connect().await;
+    host.behaviour("monitor", "rc=7");
+    std::fs::write(host.path().join("quick"), "").expect("written");
+    daemon.execute("quick", "monitor", 0).await;
+    assert_eq!(short(&daemon.result().await), "quick monitor 7 0");
+    daemon.execute("quick", "monitor", 20).await;
+    assert_eq!(short(&daemon.result().await), "quick monitor 0 0");
+    assert_eq!(host.count("quick monitor begin"), 1);
+    std::fs::remove_file(host.path().join("quick")).expect("removed");
+    assert_eq!(short(&daemon.result().await), "quick monitor 7 0");
+}

@@ -113,10 +113,7 @@ fn await_all_hosts(client: &mut Client, timeout: Duration) -> anyhow::Result<()>
     let _waiting = Waiting::new("all hosts to report what they run");
     loop {
         let status = client.status()?;
-        let absent = status
-            .hosts
-            .iter()
-            .filter(|one| !["online", "standby", "maintenance"].contains(&one.state.as_str()));
+        let absent = status.hosts.iter().filter(|one| !one.is_member());
         let absent: Vec<&str> = absent.map(|one| one.name.as_str()).collect();
         let error = match status.waiting_for {
             _ if !absent.is_empty() => SetupError::state(

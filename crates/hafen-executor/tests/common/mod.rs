@@ -32,7 +32,10 @@ pub(crate) fn executor_process() {
         ..AgentPaths::default()
     };
     let config = ExecutorConfig {
-        quick_check: |_| None,
+        quick_check: |operation| {
+            let file = Path::new(operation.parameters.get("folder")?).join("quick");
+            (operation.resource == "quick").then_some(Box::new(move || file.exists()))
+        },
         socket: folder.join("socket"),
         journal: folder.join("journal/executor"),
         agents: Agents { paths, ..Agents::default() },

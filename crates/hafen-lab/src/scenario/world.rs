@@ -115,8 +115,7 @@ fn unsettled(lab: &Lab, members: Option<&[String]>) -> Result<Places, String> {
         if let Some(what) = &report.waiting_for {
             return Err(format!("{host} waits for {what}"));
         }
-        let is_member = |state: &str| ["online", "standby", "maintenance"].contains(&state);
-        let away = |name: &String| !report.hosts.iter().any(|one| one.name == *name && is_member(&one.state));
+        let away = |name: &String| !report.hosts.iter().any(|one| one.name == *name && one.is_member());
         if let Some(name) = expected.iter().find(|name| away(name)) {
             return Err(format!("{host} does not see {name} as a member"));
         }

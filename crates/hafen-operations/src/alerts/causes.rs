@@ -60,10 +60,6 @@ fn configured_name(resource: &str) -> &str {
     resource.split(':').next().unwrap_or(resource)
 }
 
-fn is_member(host: &HostReport) -> bool {
-    matches!(host.state.as_str(), "online" | "standby" | "maintenance")
-}
-
 fn was_shut_down(host: &HostReport) -> bool {
     host.reason == "it left in good order" || host.attributes.contains_key(LEFT_RUNNING)
 }
@@ -125,7 +121,7 @@ impl<'a> Scene<'a> {
     pub(super) fn quorum_causes(&self, had_quorum: bool) -> BTreeMap<String, u64> {
         let status = &self.picture.status;
         let is_sudden = status.bus_lost.is_some() || status.hosts.iter().any(|host| host.state == "unclean");
-        let mut missing = status.hosts.iter().filter(|host| !is_member(host)).peekable();
+        let mut missing = status.hosts.iter().filter(|host| !host.is_member()).peekable();
         let is_intended = !is_sudden && missing.peek().is_some() && missing.all(was_shut_down);
         if self.picture.sees_all() || is_intended {
             return BTreeMap::new();
@@ -145,7 +141,7 @@ impl<'a> Scene<'a> {
                 "unclean" if !self.last_fencing(&host.name).is_some_and(is_asked) => (HOST, 0),
                 "daemon lost" => (HOST, START_GRACE_MS),
                 "offline" if host.reason.starts_with("not seen") => (HOST, START_GRACE_MS),
-                _ if is_member(host) && !defects(host).is_empty() => (DEGRADED, GRACE_MS),
+                _ if host.is_member() && !defects(host).is_empty() => (DEGRADED, GRACE_MS),
                 _ => continue,
             };
             found.insert(format!("{kind}/{}", host.name), grace_ms);
@@ -253,7 +249,7 @@ impl<'a> Scene<'a> {
             Some(Signal::HostLost { ran, fenced_before, .. }) => {
                 (ran.as_slice(), last.filter(|record| Some(&record.id) != fenced_before.as_ref()))
             }
-            _ if is_member(host) => {
+            _ if host.is_member() => {
                 return Alert { details: self.still_down(), ..resolved(format!("{name} is back")) };
             }
             _ => (&[][..], None),
@@ -288,7 +284,7 @@ impl<'a> Scene<'a> {
             outcome += &format!("; {} down", counted(down.len()));
             details.push(format!("Not running: {}", names(&Vec::from_iter(&down))));
         }
-        if is_member(host) {
+        if host.is_member() {
             details.push(format!("Next step: look for the reason in the journal of {name}"));
             let what = if is_fenced { "fenced" } else { "lost" };
             return recovered(format!("{name} was {what} and is back{outcome}"), details);

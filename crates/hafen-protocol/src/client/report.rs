@@ -178,6 +178,14 @@ pub struct HostReport {
     pub links: Vec<LinkReport>,
 }
 
+impl HostReport {
+    /// Whether its daemon takes part in the cluster.
+    #[must_use]
+    pub fn is_member(&self) -> bool {
+        matches!(self.state.as_str(), "online" | "standby" | "maintenance")
+    }
+}
+
 /// A link between two hosts.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct LinkReport {
