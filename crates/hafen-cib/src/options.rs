@@ -109,6 +109,12 @@ pub const CLUSTER_OPTIONS: &[OptionInfo] = &[
     option("fencing-check-interval", Duration, "1h"),
     option("daemon-restart-timeout", Duration, "20s"),
     option("watchdog-timeout", Duration, "5s"),
+    option("drain-timeout", Duration, "20min"),
+    option("vm-start-limit", Integer, "0"),
+    option("vm-boot-time", Duration, "20s"),
+    unset("vm-folder", Text),
+    option("capacity-policy", Select(&["ignore", "warn", "refuse"]), "ignore"),
+    option("capacity-hosts-lost", Integer, "1"),
 ];
 
 /// What our own properties mean: the name, and a line about it.
@@ -132,6 +138,15 @@ pub const OWN_OPTIONS: &[(&str, &str)] = &[
          stonith-watchdog-timeout has to be larger than this plus daemon-restart-timeout, and with a quorum device plus \
          its sync_timeout and 3 s",
     ),
+    (
+        "drain-timeout",
+        "How long a host that shuts down migrates its VMs before it stops the rest; 0 is no limit",
+    ),
+    ("vm-start-limit", "How many VMs boot at a time in the whole cluster; 0 is no limit"),
+    ("vm-boot-time", "How long a VM counts as booting for vm-start-limit"),
+    ("vm-folder", "The shared folder for new disks"),
+    ("capacity-policy", "What happens to a change after which VMs would not survive the loss of hosts"),
+    ("capacity-hosts-lost", "How many lost hosts capacity-policy plans for"),
 ];
 
 /// Names under which later releases of Pacemaker know the same property, and the name used here.

@@ -151,7 +151,7 @@ impl Verb {
 }
 
 impl Cluster<'_> {
-    fn consequences(&self) -> Vec<Consequence> {
+    pub(crate) fn consequences(&self) -> Vec<Consequence> {
         let name = |node| self.node(node).uname.clone();
         let fencings = self.node_changes().into_iter().map(|change| Consequence {
             verb: change.task,

@@ -53,6 +53,7 @@ pub fn protection(cib: &Cib, now: u64) -> Vec<Gap> {
     judge.whole_cluster(&mut gaps);
     judge.fencing(&mut gaps);
     judge.quorum(&mut gaps);
+    judge.changed_guests(&mut gaps);
     if !judge.cluster.properties.maintenance {
         judge.hosts_in_maintenance(&mut gaps);
         judge.unmanaged(&mut gaps);
@@ -76,6 +77,12 @@ pub(crate) fn new_gaps(before: &Cib, after: &Cib, now: u64) -> Vec<Gap> {
     let hid_parts = before.property_boolean("maintenance-mode");
     gaps.retain(|gap| gap.about.iter().any(|about| !known.contains(about)));
     gaps.retain(|gap| !(hid_parts && gap.extent == Extent::Part));
+    gaps.extend(crate::capacity::broken_by(before, after, now).map(|shortfall| Gap {
+        extent: Extent::Weak,
+        what: shortfall.to_string(),
+        fix: "`hafen capacity` shows what would help".to_owned(),
+        about: vec!["capacity".to_owned()],
+    }));
     gaps
 }
 
@@ -106,6 +113,12 @@ struct Judge<'c> {
 
 /// The attribute of a host whose daemon is away: it counts as in maintenance until that is back, though nobody put it there.
 pub const LEFT_ALONE: &str = "#left-alone";
+
+/// The attribute that `hafen shutdown --all` gives each host. While one has it, all resources are stopped.
+pub const SHUTDOWN_ALL: &str = "#shutdown-all";
+
+/// The attribute in which a host tells how running guests differ from their definitions: a line `RESOURCE TEXT` for each.
+pub const GUESTS_DIFFER: &str = "#guests-differ";
 
 /// What a gap is about where no host may run resources.
 const STANDBY: &str = "standby";
@@ -149,7 +162,15 @@ impl Judge<'_> {
                 },
             );
         }
-        if properties.stop_all {
+        if self.cluster.shuts_down() {
+            let what = "the whole cluster is shutting down";
+            gaps.add(
+                Extent::Off,
+                vec![SHUTDOWN_ALL.to_owned()],
+                what,
+                "To undo that, run `hafen shutdown --cancel`",
+            );
+        } else if properties.stop_all {
             gaps.add(
                 Extent::Off,
                 vec!["stop-all-resources".to_owned()],
@@ -322,6 +343,18 @@ impl Judge<'_> {
         );
     }
 
+    fn changed_guests(&self, gaps: &mut Gaps) {
+        let told = self.cluster.nodes.iter().filter_map(|node| node.attributes.get(GUESTS_DIFFER));
+        for (vm, how) in told.flat_map(|text| text.lines()).filter_map(|line| line.split_once(' ')) {
+            gaps.add(
+                Extent::Part,
+                vec![format!("definition of {vm}")],
+                format!("{vm} differs from its definition. After a failover or restart it would {how}"),
+                format!("To keep it as it runs now, use `hafen vm accept {vm}`"),
+            );
+        }
+    }
+
     fn hosts_in_maintenance(&self, gaps: &mut Gaps) {
         for node in self.hosts.iter().map(|node| self.cluster.node(*node)).filter(|node| node.maintenance) {
             let host = &node.uname;
@@ -395,6 +428,10 @@ fn trouble(id: &str, health: &Health) -> (String, String) {
 }
 
 impl Cluster<'_> {
+    pub(crate) fn shuts_down(&self) -> bool {
+        self.nodes.iter().any(|node| node.online && node.attributes.contains_key(SHUTDOWN_ALL))
+    }
+
     fn member_hosts(&self) -> Vec<NodeIndex> {
         self.node_indices().filter(|node| !self.node(*node).ping && !self.node(*node).remote).collect()
     }

@@ -132,6 +132,7 @@ pub(crate) fn unpack(cib: &Cib, now: Seconds, options: Options) -> Cluster<'_> {
     // What asks for unfencing itself turns it on, too.
     cluster.unfencing |= cluster.resources.iter().any(|resource| resource.requires == Requires::Unfencing);
     cluster.unpack_node_states();
+    cluster.properties.stop_all |= cluster.shuts_down();
     cluster.fence_without_quorum();
     cluster.unpack_failures();
     cluster.unpack_history();

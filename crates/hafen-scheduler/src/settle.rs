@@ -11,7 +11,7 @@ use crate::playing::carried_out;
 use crate::run::{self, Options};
 
 /// So many plans are played out, one after the other, until nothing is left to do.
-const PLANS_MAXIMUM: usize = 8;
+pub(crate) const PLANS_MAXIMUM: usize = 8;
 
 /// A move that is to be looked at.
 #[derive(Clone, Debug, PartialEq, Eq)]

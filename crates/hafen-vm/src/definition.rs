@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use hafen_cib::{Cib, Document, Element, NodeId};
 
-use crate::sets::{append_set, free_id, values};
+use crate::sets::{append_operations, append_set, free_id, values};
 
 /// A virtual machine that `ocf:hafen:qemu` runs.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -74,6 +74,16 @@ const OPERATIONS: [(&str, &str, &str); 5] = [
 /// Parameters that have a field of their own.
 const FIELDS: [&str; 8] = ["memory", "cpus", "kernel", "initrd", "append", "disk", "serial", "migrate_dir"];
 
+/// Refuses a name that is no id, or that a hypervisor would not take.
+pub fn check_name(name: &str) -> Result<(), DefinitionError> {
+    let is_word = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+    let begins_well = name.starts_with(|first: char| first.is_ascii_alphabetic());
+    if !begins_well || name.len() > 64 || !name.bytes().all(is_word) {
+        return Err(DefinitionError::Name(name.to_owned()));
+    }
+    Ok(())
+}
+
 impl VmDefinition {
     /// A definition with a name, memory and one processor, and nothing else.
     pub fn new(name: &str, memory_mib: u64) -> Self {
@@ -82,11 +92,7 @@ impl VmDefinition {
 
     /// What is wrong with the definition by itself.
     pub fn check(&self) -> Result<(), DefinitionError> {
-        let is_word = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-        let begins_well = self.name.starts_with(|first: char| first.is_ascii_alphabetic());
-        if !begins_well || self.name.len() > 64 || !self.name.bytes().all(is_word) {
-            return Err(DefinitionError::Name(self.name.clone()));
-        }
+        check_name(&self.name)?;
         let range = |what, value: String, wanted| Err(DefinitionError::Value { what, value, wanted });
         if !(1..=1 << 24).contains(&self.memory_mib) {
             return range("memory", self.memory_mib.to_string(), "from 1 to 16777216 MiB");
@@ -163,16 +169,7 @@ impl VmDefinition {
             parameters.iter().map(|(name, value)| (*name, value.as_str())).collect();
         let set_id = free_id(document, &format!("{}-instance_attributes", self.name));
         append_set(document, primitive, "instance_attributes", &set_id, &pairs);
-        let operations = document.append_element(primitive, "operations");
-        for (name, interval, timeout) in OPERATIONS {
-            let operation = document.append_element(operations, "op");
-            let id = free_id(document, &format!("{}-{name}-{interval}", self.name));
-            for (attribute, value) in
-                [("id", id.as_str()), ("name", name), ("interval", interval), ("timeout", timeout)]
-            {
-                document.set_attribute(operation, attribute, value);
-            }
-        }
+        append_operations(document, primitive, &self.name, &OPERATIONS);
         primitive
     }
 

@@ -68,15 +68,12 @@ pub fn process_name(cib: &Cib, primitive: Element<'_>) -> Option<String> {
     let agent = VmAgent::named(&agent_name(cib, primitive))?;
     let parameters = values(primitive, "instance_attributes");
     let told = |wanted: &str| parameters.iter().find(|(name, _)| *name == wanted).map(|(_, value)| *value);
-    let named = match agent.file_parameter() {
-        None => told("name"),
-        // Both kinds of files are named after their machine.
-        Some(parameter) => told(parameter).and_then(|path| {
-            let name = path.rsplit('/').next()?;
-            Some(name.strip_suffix(".xml").or_else(|| name.strip_suffix(".cfg")).unwrap_or(name))
-        }),
-    };
-    named.or_else(|| primitive.id()).map(str::to_owned)
+    // Both kinds of files are named after their machine.
+    let named = agent.file_parameter().and_then(told).and_then(|path| {
+        let name = path.rsplit('/').next()?;
+        Some(name.strip_suffix(".xml").or_else(|| name.strip_suffix(".cfg")).unwrap_or(name))
+    });
+    told("name").or(named).or_else(|| primitive.id()).map(str::to_owned)
 }
 
 /// A virtual machine of a configuration.
@@ -112,7 +109,7 @@ pub fn virtual_machines(cib: &Cib) -> Vec<VirtualMachine> {
 
 /// The virtual machine of this name.
 pub fn virtual_machine(cib: &Cib, id: &str) -> Option<VirtualMachine> {
-    virtual_machines(cib).into_iter().find(|machine| machine.id == id)
+    view(cib, cib.resource(id).map(|resource| resource.element()).filter(|one| one.name() == "primitive")?)
 }
 
 fn view(cib: &Cib, primitive: Element<'_>) -> Option<VirtualMachine> {

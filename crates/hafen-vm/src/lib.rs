@@ -4,11 +4,24 @@
 
 mod adoption;
 mod definition;
+mod domain;
+mod guest;
 mod inventory;
+mod need;
+mod recipe;
 mod sets;
+mod size;
 mod until;
+mod xl;
 
 pub use adoption::{Adoption, AdoptionError};
-pub use definition::{DefinitionError, VmDefinition};
+pub use definition::{DefinitionError, VmDefinition, check_name};
+pub use domain::keeping_tpm_state;
+pub use guest::{DEFINITION, DEFINITION_BYTES_MAXIMUM, Disk, Guest, Hypervisor, Sizes};
 pub use inventory::{VirtualMachine, VmAgent, agent_name, process_name, virtual_machine, virtual_machines};
+pub use need::{Need, Role};
+pub use recipe::{Identities, Recipe};
+pub use sets::free_id;
+pub use size::{format_mib, parse_mib};
 pub use until::{UntilError, format_until, parse_until};
+pub use xl::XlConfig;

@@ -57,6 +57,25 @@ pub(crate) fn append_set(
     }
 }
 
+/// Appends operations with their intervals and timeouts.
+pub(crate) fn append_operations(
+    document: &mut Document,
+    primitive: NodeId,
+    resource: &str,
+    all: &[(&str, &str, &str)],
+) {
+    let operations = document.append_element(primitive, "operations");
+    for &(name, interval, timeout) in all {
+        let operation = document.append_element(operations, "op");
+        let id = free_id(document, &format!("{resource}-{name}-{interval}"));
+        for (attribute, value) in
+            [("id", id.as_str()), ("name", name), ("interval", interval), ("timeout", timeout)]
+        {
+            document.set_attribute(operation, attribute, value);
+        }
+    }
+}
+
 fn append_pair(document: &mut Document, set: NodeId, set_id: &str, name: &str, value: &str) {
     let pair = document.append_element(set, "nvpair");
     document.set_attribute(pair, "id", &free_id(document, &format!("{set_id}-{name}")));
@@ -65,7 +84,7 @@ fn append_pair(document: &mut Document, set: NodeId, set_id: &str, name: &str, v
 }
 
 /// This id, or with a number behind it when it is taken.
-pub(crate) fn free_id(document: &Document, wanted: &str) -> String {
+pub fn free_id(document: &Document, wanted: &str) -> String {
     let mut id = wanted.to_owned();
     let mut number = 1_u32;
     while document.by_id(&id).is_some() {

@@ -1,0 +1,292 @@
+//! A guest of libvirt or xl whose definition is kept in the cluster's configuration.
+
+use std::collections::BTreeSet;
+use std::io::Read;
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use flate2::read::{GzDecoder, GzEncoder};
+use hafen_cib::{Cib, NodeId};
+use serde::{Deserialize, Serialize};
+
+use crate::sets::{append_operations, append_set, free_id};
+use crate::{Identities, Need, Role, domain, format_mib, xl};
+
+/// The meta attribute that holds the definition: gzip, then base64url without padding. Every tool's quoting leaves that intact.
+pub const DEFINITION: &str = "definition";
+/// Agents get it in one environment variable.
+pub const DEFINITION_BYTES_MAXIMUM: usize = 64 << 10;
+
+const OPERATIONS: [(&str, &str, &str); 5] = [
+    ("start", "0s", "180s"),
+    ("stop", "0s", "180s"),
+    ("monitor", "10s", "60s"),
+    ("migrate_to", "0s", "1200s"),
+    ("migrate_from", "0s", "120s"),
+];
+
+/// What runs a guest.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Hypervisor {
+    /// libvirt with QEMU.
+    #[default]
+    Kvm,
+    /// libvirt with Xen.
+    LibvirtXen,
+    /// Xen's own tool.
+    Xl,
+}
+
+impl Hypervisor {
+    /// Its name in a sentence.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Kvm => "libvirt with QEMU",
+            Self::LibvirtXen => "libvirt with Xen",
+            Self::Xl => "Xen",
+        }
+    }
+}
+
+/// How large a guest is.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Sizes {
+    /// Its memory.
+    pub memory_mib: u64,
+    /// How far that can grow while it runs.
+    pub max_memory_mib: u64,
+    /// Its virtual CPUs.
+    pub cpus: u64,
+}
+
+impl Sizes {
+    /// Refuses sizes with which no guest runs.
+    pub fn check(self) -> Result<(), String> {
+        let [memory, maximum] = [self.memory_mib, self.max_memory_mib].map(format_mib);
+        match () {
+            () if self.memory_mib < 16 => {
+                Err(format!("{memory} of memory are too little. Give a unit, as in 4G"))
+            }
+            () if self.memory_mib > self.max_memory_mib => {
+                Err(format!("the memory, {memory}, is above its maximum, {maximum}. Raise --max-memory"))
+            }
+            () if !(1..=1024).contains(&self.cpus) => Err("a VM has 1 to 1024 CPUs".to_owned()),
+            () => Ok(()),
+        }
+    }
+}
+
+/// A drive with a medium in it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Disk {
+    /// Its name in the guest.
+    pub target: String,
+    /// A path, libvirt's `POOL/VOLUME`, or `PROTOCOL:NAME`.
+    pub source: String,
+    /// [`Role::Disk`] if the guest writes it.
+    pub role: Role,
+    /// Several guests are meant to write it.
+    pub is_shareable: bool,
+}
+
+impl Disk {
+    /// Whether no other guest may have it.
+    pub fn is_exclusive(&self) -> bool {
+        self.role == Role::Disk && !self.is_shareable
+    }
+}
+
+/// A definition in the hypervisor's own language, and what the cluster reads from it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Guest {
+    /// libvirt's XML or xl's configuration.
+    pub text: String,
+    /// What runs it.
+    pub hypervisor: Hypervisor,
+    /// The domain's name.
+    pub name: String,
+    /// In lower case, without dashes.
+    pub uuid: Option<String>,
+    /// How large it is.
+    pub sizes: Sizes,
+    /// Its disks and CDs.
+    pub disks: Vec<Disk>,
+    /// The file of its UEFI variables.
+    pub nvram: Option<String>,
+    /// The MAC addresses that are set, in lower case.
+    pub macs: Vec<String>,
+    /// What it needs of a host.
+    pub needs: BTreeSet<Need>,
+    /// Why it can never migrate live.
+    pub immovable: Option<String>,
+    /// Its other devices that can be plugged while it runs, in words.
+    pub(crate) devices: BTreeSet<String>,
+}
+
+impl TryFrom<String> for Guest {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        Self::parse(&text)
+    }
+}
+
+impl From<Guest> for String {
+    fn from(guest: Guest) -> Self {
+        guest.text
+    }
+}
+
+fn too_large() -> String {
+    format!("the definition is larger than {} KiB", DEFINITION_BYTES_MAXIMUM >> 10)
+}
+
+impl Guest {
+    /// Reads a file's content, however it was saved.
+    pub fn read(source: impl Read) -> Result<Self, String> {
+        let (mut bytes, limit) = (Vec::new(), 4 * DEFINITION_BYTES_MAXIMUM);
+        if source.take(limit as u64).read_to_end(&mut bytes).map_err(|error| error.to_string())? == limit {
+            return Err(too_large());
+        }
+        Self::parse(&String::from_utf8_lossy(
+            &hafen_cib::text::plain(bytes).map_err(|error| error.to_string())?,
+        ))
+    }
+
+    /// Reads libvirt's XML or xl's configuration.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let text = text.trim_start_matches('\u{feff}').trim();
+        if text.len() > DEFINITION_BYTES_MAXIMUM {
+            return Err(too_large());
+        }
+        let text = text.replace("\r\n", "\n").replace('\r', "\n") + "\n";
+        let mut guest = if text.starts_with('<') { domain::read(&text)? } else { xl::read(&text)? };
+        if guest.name.trim() != guest.name
+            || guest.name.contains(|sign: char| sign.is_control() || "/\"\\".contains(sign))
+        {
+            return Err(format!(
+                "the name {:?} has a slash, a quote, a line break or spaces around it",
+                guest.name
+            ));
+        }
+        let paths =
+            guest.disks.iter().filter(|disk| disk.source.starts_with('/') || !disk.source.contains(':'));
+        guest.needs.extend(paths.map(|disk| Need::Path(disk.role, disk.source.clone())));
+        guest.uuid = guest.uuid.map(|uuid| uuid.trim().replace('-', "").to_lowercase());
+        Ok(Self { text, ..guest })
+    }
+
+    /// As [`DEFINITION`] holds it.
+    pub fn packed(&self) -> String {
+        let mut bytes = Vec::new();
+        // Reading from memory cannot fail.
+        let _ = GzEncoder::new(self.text.as_bytes(), flate2::Compression::best()).read_to_end(&mut bytes);
+        URL_SAFE_NO_PAD.encode(bytes)
+    }
+
+    /// From the value of [`DEFINITION`].
+    pub fn unpack(packed: &str) -> Result<Self, String> {
+        let bytes = URL_SAFE_NO_PAD.decode(packed).map_err(|error| error.to_string());
+        let guest = bytes.and_then(|bytes| Self::read(GzDecoder::new(&bytes[..])));
+        guest.map_err(|why| {
+            format!("the meta attribute {DEFINITION} is damaged ({why}). See `hafen config history`")
+        })
+    }
+
+    /// The definition of a resource, if the cluster keeps one.
+    pub fn stored(cib: &Cib, resource: &str) -> Option<Result<Self, String>> {
+        cib.resource(resource)?.meta(DEFINITION).map(Self::unpack)
+    }
+
+    /// A resource's id for it.
+    pub fn id(&self) -> String {
+        let id = self.name.replace(|sign: char| !sign.is_ascii_alphanumeric() && !"-_.".contains(sign), "_");
+        if id.starts_with(|first: char| first.is_ascii_alphabetic()) { id } else { format!("vm-{id}") }
+    }
+
+    /// Adds a resource for it, as yet without the definition.
+    pub fn add_to(&self, cib: &mut Cib, assume_shared_storage: bool, meta: &[(&str, &str)]) -> NodeId {
+        let (id, resources) = (self.id(), cib.section_or_new("resources"));
+        let document = cib.document_mut();
+        let agent = if self.hypervisor == Hypervisor::Xl { "xen" } else { "libvirt" };
+        let primitive = document.append_new(resources, "primitive").with("id", &id).with("class", "ocf");
+        let primitive = primitive.with("provider", "hafen").with("type", agent).node();
+        let mut parameters = vec![("name", self.name.as_str())];
+        parameters.extend(match self.hypervisor {
+            Hypervisor::LibvirtXen => Some(("uri", "xen:///system")),
+            Hypervisor::Kvm if assume_shared_storage => Some(("assume_shared_storage", "true")),
+            _ => None,
+        });
+        for (kind, pairs) in [("instance_attributes", &parameters[..]), ("meta_attributes", meta)] {
+            append_set(document, primitive, kind, &free_id(document, &format!("{id}-{kind}")), pairs);
+        }
+        append_operations(document, primitive, &id, &OPERATIONS);
+        primitive
+    }
+
+    /// The same with other sizes.
+    pub fn resized(&self, sizes: Sizes) -> Result<Self, String> {
+        sizes.check()?;
+        Self::parse(&match self.hypervisor {
+            Hypervisor::Xl => xl::resized(self, sizes),
+            _ => domain::resized(self, sizes)?,
+        })
+    }
+
+    /// A copy with a name, UUID and MAC addresses of its own. `files` are old paths, each with the file that takes its place.
+    pub fn cloned(
+        &self,
+        name: &str,
+        files: &[(String, String)],
+        identities: Identities,
+    ) -> Result<Self, String> {
+        Self::parse(&match self.hypervisor {
+            Hypervisor::Xl => xl::cloned(self, name, files, identities),
+            _ => domain::cloned(self, name, files, identities)?,
+        })
+    }
+
+    fn parts(&self) -> BTreeSet<String> {
+        let disks = self.disks.iter().map(|disk| format!("the disk {} ({})", disk.target, disk.source));
+        disks.chain(self.devices.iter().cloned()).collect()
+    }
+
+    /// What a running guest would lose and get if it started from this definition: `lose the disk vdb (/a.img)`.
+    pub fn against(&self, running: &Self) -> Option<String> {
+        let (defined, live) = (self.parts(), running.parts());
+        let mut changes: Vec<String> = live.difference(&defined).map(|part| format!("lose {part}")).collect();
+        changes.extend(defined.difference(&live).map(|part| format!("get {part}")));
+        let (then, now) = (self.sizes, running.sizes);
+        if then.cpus != now.cpus {
+            changes.push(format!("go from {} to {} CPUs", now.cpus, then.cpus));
+        }
+        if then.max_memory_mib != now.max_memory_mib {
+            let [now, then] = [now, then].map(|sizes| format_mib(sizes.max_memory_mib));
+            changes.push(format!("go from at most {now} to {then} of memory"));
+        }
+        (!changes.is_empty()).then(|| changes.join(", "))
+    }
+
+    /// What two different guests must not have in common. `real` resolves a path.
+    pub fn clash(&self, other: &Self, real: impl Fn(&str) -> String) -> Option<String> {
+        let is_same = |own: &Disk, theirs: &Disk| {
+            (own.is_exclusive() || theirs.is_exclusive()) && real(&own.source) == real(&theirs.source)
+        };
+        let disk = self.disks.iter().find(|own| other.disks.iter().any(|theirs| is_same(own, theirs)));
+        let mac = self.macs.iter().find(|mac| other.macs.contains(mac));
+        let found = [
+            self.uuid.as_ref().filter(|_| self.uuid == other.uuid).map(|uuid| format!("the UUID {uuid}")),
+            disk.map(|disk| format!("the disk {}", disk.source)),
+            self.nvram
+                .as_ref()
+                .filter(|_| self.nvram == other.nvram)
+                .map(|path| format!("the UEFI variables {path}")),
+            mac.map(|mac| format!("the MAC address {mac}")),
+        ];
+        found.into_iter().flatten().next()
+    }
+}
+
+#[cfg(test)]
+mod tests;
