@@ -156,14 +156,24 @@ impl Client {
 
     /// A console of a machine that runs on this host or another one. Its own bytes go both ways from here on.
     pub fn console(
-        mut self,
+        self,
         resource: &str,
         host: Option<String>,
         kind: ConsoleKind,
     ) -> Result<UnixStream, ClientError> {
+        self.into_stream(Request::Console { resource: resource.to_owned(), host, kind })
+    }
+
+    /// A session with a host's hypervisor, on a connection of its own.
+    pub fn hypervisor(&self, host: &str) -> Result<UnixStream, ClientError> {
+        let second = Self { user: self.user.clone(), ..Self::connect(&self.path, self.timeout)? };
+        second.into_stream(Request::Hypervisor { host: host.to_owned() })
+    }
+
+    fn into_stream(mut self, request: Request) -> Result<UnixStream, ClientError> {
         // A console may speak at once: what is behind the answer must not be read with it.
         self.reader = BufReader::with_capacity(1, self.reader.into_inner());
-        self.done(Request::Console { resource: resource.to_owned(), host, kind })?;
+        self.done(request)?;
         let stream = self.reader.into_inner();
         let set = stream.set_read_timeout(None).and_then(|()| stream.set_write_timeout(None));
         set.map(|()| stream).map_err(|source| ClientError::Broken { path: self.path.clone(), source })

@@ -7,6 +7,7 @@
 mod check;
 mod command;
 mod limits;
+mod pacing;
 #[cfg(test)]
 mod tests;
 mod waiting;
@@ -20,6 +21,7 @@ use hafen_scheduler::{Action, ActionKind, Plan};
 pub use command::Command;
 pub(crate) use command::probe_of;
 pub use limits::Loads;
+pub use pacing::Pacing;
 pub use waiting::{Waiting, WaitingFor};
 
 /// So many operations of agents run at a time on a host that has not told its cores; more wait for their turn.
@@ -43,6 +45,8 @@ pub struct DriverSettings {
     pub node_action_limit: i64,
     /// The cluster property `migration-limit`; negative: no limit.
     pub migration_limit: i64,
+    /// The order and pace of virtual machines.
+    pub pacing: Pacing,
 }
 
 /// How an action ended.
@@ -113,6 +117,8 @@ pub struct Driver {
     load: BTreeMap<HostId, Load>,
     /// How busy the hosts are.
     loads: Loads,
+    ranks: BTreeMap<u32, i32>,
+    traffic: pacing::Traffic,
     aborted: Option<String>,
 }
 
@@ -124,6 +130,8 @@ impl Driver {
     pub fn start(plan: Plan, settings: DriverSettings) -> Result<Driver, String> {
         check::check(&plan)?;
         let mut driver = Driver {
+            ranks: settings.pacing.ranks(&plan),
+            traffic: pacing::Traffic::default(),
             settings,
             steps: BTreeMap::new(),
             dependents: BTreeMap::new(),
@@ -226,6 +234,7 @@ impl Driver {
 
     /// Actions whose answer is overdue fail, and the plan is aborted. Answers with their transition keys.
     pub fn handle_timeout(&mut self, now: Now) -> Vec<String> {
+        self.settings.pacing.booting.retain(|_, until| *until > now.monotonic_ms);
         let overdue: Vec<String> = self
             .keys
             .iter()
@@ -245,7 +254,7 @@ impl Driver {
     /// When [`Driver::handle_timeout`] is wanted, on the monotonic clock.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<u64> {
-        self.keys.values().filter_map(|&id| self.deadline(id)).min()
+        self.keys.values().filter_map(|&id| self.deadline(id)).chain(self.booting().values().copied()).min()
     }
 
     /// The transition keys of what has begun and not ended.
@@ -302,6 +311,7 @@ impl Driver {
 
     /// Takes the first action that has a free place.
     fn next_ready(&mut self) -> Option<u32> {
+        self.look_at_traffic();
         let mut ready = self.ready.iter();
         let entry = *ready.find(|(_, id)| self.may_begin(*id) && self.held_back(*id).is_none())?;
         self.ready.remove(&entry);
@@ -355,6 +365,7 @@ impl Driver {
                 });
                 self.keys.insert(key.clone(), id);
                 self.count(id, |load| load + 1);
+                self.note_boot(id, now);
                 self.steps.insert(id, Step::InFlight { key, since: now, deadline });
                 Begun::Fired(command)
             }

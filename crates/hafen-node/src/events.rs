@@ -307,6 +307,12 @@ fn found(result: &OperationResult) -> Option<&'static str> {
     })
 }
 
+/// A host that shuts down stops a machine.
+pub(crate) fn not_drained(resource: &str, host: &str, why: &str) -> Event {
+    let text = format!("{resource} cannot leave {host} live and is shut down: {why}");
+    of_resource(resource, event("drain", text, format!("{host} is shutting down")))
+}
+
 /// A broken migration is settled.
 pub(crate) fn migration_settled(order: &Execute, has_moved: bool) -> Event {
     let (source, target) = crate::history::migration_of(order).unwrap_or_default();

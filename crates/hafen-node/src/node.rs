@@ -24,6 +24,7 @@ mod live_cib;
 mod load;
 mod local;
 mod log;
+mod machines;
 mod operator;
 mod overdue;
 mod plan;

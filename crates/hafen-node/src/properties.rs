@@ -57,12 +57,11 @@ pub(crate) fn driver_settings(cib: &Cib) -> DriverSettings {
     let number =
         |name: &str, default: i64| cib.property(name).and_then(|value| value.parse().ok()).unwrap_or(default);
     DriverSettings {
-        transition: 0,
-        uuid: String::new(),
         cluster_delay_ms: cib.property_duration_ms("cluster-delay"),
         batch_limit: number("batch-limit", 0),
         node_action_limit: number("node-action-limit", 0),
         migration_limit: Some(number("migration-limit", -1)).filter(|limit| *limit > 0).unwrap_or(-1),
+        ..DriverSettings::default()
     }
 }
 

@@ -167,6 +167,12 @@ pub enum Request {
         /// Which console.
         kind: ConsoleKind,
     },
+    /// Begins a session with a host's hypervisor; answered by the shell of the daemon, `Reply::Done`. From then on the connection carries
+    /// the questions and answers of `hafen_operations::hypervisor`.
+    Hypervisor {
+        /// The host.
+        host: String,
+    },
     /// Events after a number; answered by the shell of the daemon, again and again if `follow`.
     Events {
         /// Only those after this number.

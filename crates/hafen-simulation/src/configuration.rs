@@ -39,6 +39,20 @@ impl Configuration {
             self.xml = self.xml.replace(&pair, "").replace(&meta, &format!("{meta}{pair}"));
         }
     }
+
+    /// Gives those guests priorities, a limit on starts, and a drain that ends soon.
+    pub fn use_pacing(&mut self) {
+        let pair = |owner: &str, name: &str, value: &str| {
+            format!(r#"<nvpair id="{owner}-{name}" name="{name}" value="{value}"/>"#)
+        };
+        for (id, priority) in self.exclusive.iter().zip(["0", "5", "-5"].into_iter().cycle()) {
+            let meta = format!(r#"<meta_attributes id="{id}-meta">"#);
+            self.xml = self.xml.replace(&meta, &(meta.clone() + &pair(id, "priority", priority)));
+        }
+        let properties = [("vm-start-limit", "2"), ("vm-boot-time", "3s"), ("drain-timeout", "5s")];
+        let pairs = properties.map(|(name, value)| pair("option", name, value)).concat();
+        self.xml = self.xml.replace("</cluster_property_set>", &format!("{pairs}</cluster_property_set>"));
+    }
 }
 
 /// The name of a host.

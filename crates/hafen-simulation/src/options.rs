@@ -100,6 +100,9 @@ impl Options {
             configuration::draw(hosts, at_most, how, &mut Dice::new(seed, "configuration"));
         if name.kind == Kind::Migration {
             configuration.use_libvirt();
+            if !seed.is_multiple_of(2) {
+                configuration.use_pacing();
+            }
         }
         let exposed =
             Exposed { fencing, device: fencing && how != Fencing::Watchdogs, quorum_device: quorum.device };

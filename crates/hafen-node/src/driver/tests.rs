@@ -19,6 +19,7 @@ fn settings() -> DriverSettings {
         batch_limit: 0,
         node_action_limit: 0,
         migration_limit: -1,
+        ..DriverSettings::default()
     }
 }
 

@@ -39,6 +39,12 @@ pub enum WaitingFor {
     HostLimit(HostId),
     /// `migration-limit` is reached on the host.
     MigrationLimit(HostId),
+    /// Machines of another priority come first.
+    Priority,
+    /// `vm-start-limit` is reached.
+    StartLimit,
+    /// Its host shuts down, and migrates other machines first.
+    Drain,
     /// The plan was aborted: it will never begin.
     Aborted(String),
     /// Nothing; it begins with the next poll.
@@ -57,6 +63,9 @@ impl fmt::Display for WaitingFor {
             WaitingFor::BatchLimit => f.write_str("waits for a place within batch-limit"),
             WaitingFor::HostLimit(host) => write!(f, "waits for a place on host {host}"),
             WaitingFor::MigrationLimit(host) => write!(f, "waits for migration-limit on host {host}"),
+            WaitingFor::Priority => f.write_str("waits for its turn by priority"),
+            WaitingFor::StartLimit => f.write_str("waits for a place within vm-start-limit"),
+            WaitingFor::Drain => f.write_str("waits for its host's live migrations"),
             WaitingFor::Aborted(cause) => write!(f, "never begins: {cause}"),
             WaitingFor::Turn => f.write_str("begins next"),
         }
@@ -135,7 +144,7 @@ impl Driver {
         } else if is_migration(task) && migration_limit >= 0 && reached(migration_limit, load.migrations) {
             Some(WaitingFor::MigrationLimit(host))
         } else {
-            None
+            self.paced(action, host)
         }
     }
 }

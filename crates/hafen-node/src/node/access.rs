@@ -44,6 +44,13 @@ impl Node {
                 let granted = live.document().by_id(resource).is_some_and(|element| judge.writes(element));
                 judge.need(granted, &format!("use the consoles of {resource}"))
             }
+            Request::Hypervisor { .. } => {
+                let granted = live
+                    .resources()
+                    .is_some_and(|all| judge.writes(all) && all.descendants().all(|one| judge.writes(one)));
+                judge.need(granted, "manage the hosts' guests and disks")
+            }
+            Request::SetAttribute { name, .. } if name == hafen_scheduler::SHUTDOWN_ALL => judge.host(None),
             Request::SetAttribute { host, name, value, mode, .. } => {
                 let host = host.as_ref().unwrap_or(&self.identity.uname);
                 let value = value.as_deref().filter(|_| *mode != AttributeMode::Dampening);

@@ -155,6 +155,7 @@ impl Node {
         self.expect_arrival(&order);
         self.replica.handover_ordered(&order);
         self.requests.unsettled_quietly(position);
+        self.log_drain(&order);
         if order.host == self.me().host {
             self.log_execute(&order);
             self.run_here(order);
@@ -358,6 +359,7 @@ impl Node {
             } else {
                 record.state = HostState::DaemonLost;
                 record.status.attributes.remove("shutdown");
+                record.status.attributes.remove(hafen_scheduler::SHUTDOWN_ALL);
                 record.status.attributes.insert(LEFT_RUNNING.to_owned(), left.join(", "));
             }
         }

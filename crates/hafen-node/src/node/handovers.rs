@@ -36,7 +36,7 @@ fn target_name(broken: &BrokenMigration) -> &str {
 }
 
 /// Where a plan migrates a resource to.
-fn planned_target<'p>(plan: &'p Plan, wanted: &str) -> Option<&'p str> {
+pub(super) fn planned_target<'p>(plan: &'p Plan, wanted: &str) -> Option<&'p str> {
     let leaves = plan.actions.iter().find(|action| {
         matches!(&action.kind, ActionKind::Resource { resource, task, .. } if task == "migrate_to" && resource.id == wanted)
     })?;
@@ -44,9 +44,9 @@ fn planned_target<'p>(plan: &'p Plan, wanted: &str) -> Option<&'p str> {
 }
 
 /// Sets a meta attribute of a resource to false, above whatever the configuration says.
-fn switch_off(cib: &mut Cib, resource: &str, name: &str) {
+pub(super) fn switch_off(cib: &mut Cib, resource: &str, name: &str) {
     let Some(primitive) = cib.document().by_id(resource).map(|element| element.node()) else { return };
-    let (document, id) = (cib.document_mut(), format!("{resource}-after-failed-migration"));
+    let (document, id) = (cib.document_mut(), format!("{resource}-switched-off"));
     let set = document.insert_element(primitive, 0, "meta_attributes");
     document.set_attribute(set, "id", &id);
     document.set_attribute(set, "score", "INFINITY");

@@ -198,6 +198,7 @@ impl Node {
         let Some(cause) = self.planner.cause.take() else { return };
         let mut cib = self.planning_cib();
         let now = self.now.epoch_seconds();
+        self.end_overdue_drains(&mut cib);
         let mut plan = self.plan_around_failed_migrations(&mut cib, now);
         self.look_first(&mut plan);
         self.planner.warnings = plan.warnings.clone();
@@ -240,6 +241,7 @@ impl Node {
         let properties = DriverSettings {
             transition: number,
             uuid: self.settings.transition_uuid.clone(),
+            pacing: self.pacing(),
             ..properties::driver_settings(self.replica.cib())
         };
         self.planner.started_at_ms = self.now.monotonic_ms;
@@ -306,6 +308,7 @@ impl Node {
         // Without quorum the next plan, with its stops, does not wait for a fencing.
         let given_up = !self.quorate() && driver.aborted().is_some() && driver.awaits_only_fencings();
         if driver.is_finished() || given_up {
+            self.planner.booting = driver.booting().clone();
             let number = self.planner.transition;
             let event = self.transition(number).ended(driver.aborted(), driver.first_failure());
             let causes = self.planner.cause.as_ref().map(|cause| cause.events.clone()).unwrap_or_default();
@@ -350,7 +353,17 @@ impl Node {
             return true;
         }
         let said = match command {
-            Command::Execute(order) => self.multicast(&Message::Execute(order)),
+            Command::Execute(order)
+                if order.task == "migrate_to" && self.drain_left_ms(order.host) == Some(0) =>
+            {
+                driver
+                    .completed(&order.transition_key, Outcome::Failed("drain-timeout has passed".to_owned()));
+                true
+            }
+            Command::Execute(mut order) => {
+                self.complete_for_machine(&mut order, driver.plan());
+                self.multicast(&Message::Execute(order))
+            }
             Command::Fence { target, action, transition_key, .. }
                 if action != FenceAction::On && self.is_being_fenced(target) =>
             {

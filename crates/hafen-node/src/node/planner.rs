@@ -20,6 +20,8 @@ pub(super) const NEVER: u64 = u64::MAX;
 #[derive(Debug, Default)]
 pub(super) struct Planner {
     pub(super) driver: Option<Driver>,
+    /// The machines that earlier plans have started, and until when they count as booting.
+    pub(super) booting: BTreeMap<String, u64>,
     /// Why a new plan is needed.
     pub(super) cause: Option<Cause>,
     pub(super) transition: u64,

@@ -153,6 +153,7 @@ impl Node {
             Request::Events { .. }
             | Request::TransitionInput { .. }
             | Request::Changes
+            | Request::Hypervisor { .. }
             | Request::Console { .. } => {
                 let text = "events, inputs and consoles are kept by the shell of the daemon".to_string();
                 self.refuse(request, "invalid", text, "ask the daemon's socket");

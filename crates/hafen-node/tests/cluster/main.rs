@@ -11,6 +11,7 @@ mod handovers;
 mod hosts;
 mod limits;
 mod loss;
+mod machines;
 mod maintenance;
 mod operators;
 mod out_of_sight;

@@ -1,0 +1,133 @@
+//! When virtual machines start and stop, where the plan leaves that open: by priority, and no more at once than the storage stands.
+//!
+//! An action is held back only for one that is ready or in flight, or for a timer. So this cannot block a plan.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use hafen_protocol::{HostId, Now};
+use hafen_scheduler::{Action, ActionKind, Plan};
+
+use super::{Driver, WaitingFor, command};
+
+/// What the driver is told about virtual machines.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Pacing {
+    /// All of them with their priorities.
+    pub priorities: BTreeMap<String, i32>,
+    /// `vm-start-limit`; 0 is none.
+    pub start_limit: usize,
+    /// `vm-boot-time`.
+    pub boot_ms: u64,
+    /// Until when those that were started count as booting, on the monotonic clock.
+    pub booting: BTreeMap<String, u64>,
+    /// The hosts that shut down.
+    pub draining: BTreeSet<HostId>,
+    /// Everything stops, the lowest priority first.
+    pub stops_all: bool,
+}
+
+impl Pacing {
+    /// The machine to which an action does this.
+    fn subject<'a>(&self, action: &'a Action, wanted: &str) -> Option<&'a String> {
+        let ActionKind::Resource { resource, task, .. } = &action.kind else { return None };
+        (task == wanted && self.priorities.contains_key(&resource.id)).then_some(&resource.id)
+    }
+
+    /// How urgent actions are. Each is as urgent as the most urgent machine that waits for it.
+    pub(super) fn ranks(&self, plan: &Plan) -> BTreeMap<u32, i32> {
+        let (task, sign) = if self.stops_all { ("stop", -1) } else { ("start", 1) };
+        let own =
+            |action: &Action| Some((sign * self.priorities.get(self.subject(action, task)?)?, action.id));
+        let mut open: Vec<(i32, u32)> = plan.actions.iter().filter_map(own).collect();
+        open.sort_unstable();
+        let mut ranks = BTreeMap::new();
+        if open.first().map(|(rank, _)| rank) == open.last().map(|(rank, _)| rank) {
+            return ranks;
+        }
+        let mut seen = BTreeSet::new();
+        while let Some((rank, id)) = open.pop() {
+            let Some(action) = plan.action(id).filter(|_| seen.insert(id)) else { continue };
+            open.extend(action.inputs.iter().map(|input| (rank, *input)));
+            // No start waits for the slow stop, migration or fencing of something else.
+            let counts = match &action.kind {
+                ActionKind::Resource { task, .. } => {
+                    self.stops_all || matches!(task.as_str(), "start" | "promote" | "monitor" | "notify")
+                }
+                other => matches!(other, ActionKind::Pseudo { .. }),
+            };
+            ranks.extend(counts.then_some((id, rank)));
+        }
+        ranks
+    }
+}
+
+/// What is ready or in flight.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Traffic {
+    top_rank: Option<i32>,
+    booting: usize,
+    /// Hosts that shut down and still have machines to migrate.
+    migrating: BTreeSet<HostId>,
+}
+
+impl Driver {
+    /// The machines that still boot, for the next plan.
+    #[must_use]
+    pub fn booting(&self) -> &BTreeMap<String, u64> {
+        &self.settings.pacing.booting
+    }
+
+    pub(super) fn look_at_traffic(&mut self) {
+        let pacing = &self.settings.pacing;
+        if self.ranks.is_empty() && pacing.start_limit == 0 && pacing.draining.is_empty() {
+            return;
+        }
+        let active = || self.keys.values().chain(self.ready.iter().map(|(_, id)| id));
+        let starting = self.keys.values().filter_map(|id| pacing.subject(self.plan.action(*id)?, "start"));
+        let leaving = active()
+            .filter_map(|id| self.plan.action(*id))
+            .filter(|one| pacing.subject(one, "migrate_to").is_some());
+        let mut traffic = Traffic {
+            top_rank: active().filter_map(|id| self.ranks.get(id)).max().copied(),
+            booting: pacing.booting.len() + starting.filter(|vm| !pacing.booting.contains_key(*vm)).count(),
+            migrating: leaving
+                .filter_map(|one| command::host_of(one).ok())
+                .filter(|host| pacing.draining.contains(host))
+                .collect(),
+        };
+        // The next migration may wait for one that is just arriving.
+        if active()
+            .filter_map(|id| self.plan.action(*id))
+            .any(|one| pacing.subject(one, "migrate_from").is_some())
+        {
+            traffic.migrating.clone_from(&pacing.draining);
+        }
+        self.traffic = traffic;
+    }
+
+    pub(super) fn paced(&self, action: &Action, host: HostId) -> Option<WaitingFor> {
+        let pacing = &self.settings.pacing;
+        let [starts, stops] = ["start", "stop"].map(|task| pacing.subject(action, task).is_some());
+        if stops && self.ends_migration(action) {
+            None
+        } else if (starts || stops)
+            && self.ranks.get(&action.id).is_some_and(|rank| Some(*rank) < self.traffic.top_rank)
+        {
+            Some(WaitingFor::Priority)
+        } else if starts && (1..=self.traffic.booting).contains(&pacing.start_limit) {
+            Some(WaitingFor::StartLimit)
+        } else {
+            (stops && self.traffic.migrating.contains(&host)).then_some(WaitingFor::Drain)
+        }
+    }
+
+    pub(super) fn note_boot(&mut self, id: u32, now: Now) {
+        let pacing = &mut self.settings.pacing;
+        if let Some(vm) = self.plan.action(id).and_then(|action| pacing.subject(action, "start"))
+            && pacing.start_limit > 0
+            && pacing.boot_ms > 0
+        {
+            pacing.booting.insert(vm.clone(), now.monotonic_ms.saturating_add(pacing.boot_ms));
+        }
+    }
+}

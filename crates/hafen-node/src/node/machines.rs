@@ -1,0 +1,124 @@
+//! What plans do for virtual machines beyond Pacemaker's rules: definitions, start order, drains, and the shutdown of all hosts.
+
+use hafen_cib::Cib;
+use hafen_protocol::HostId;
+use hafen_protocol::handover::is_kept_by;
+use hafen_protocol::message::Execute;
+use hafen_scheduler::{ActionKind, Plan, SHUTDOWN_ALL, score};
+use hafen_vm::{DEFINITION, virtual_machine, virtual_machines};
+
+use super::Node;
+use super::handovers::{planned_target, switch_off};
+use crate::driver::Pacing;
+use crate::replica::{HostRecord, HostState};
+use crate::{events, history};
+
+/// The meta attribute of a stop that says why the machine does not migrate.
+const DRAIN_REASON: &str = "drain_reason";
+/// The last migration of a drain gets at least this long, in milliseconds.
+const LAST_MIGRATION_MS: u64 = 30_000;
+
+impl Node {
+    fn present_hosts(&self) -> impl Iterator<Item = &HostRecord> {
+        self.replica.hosts.values().filter(|record| record.state == HostState::Member)
+    }
+
+    fn stops_all(&self) -> bool {
+        self.present_hosts().any(|record| record.status.attributes.contains_key(SHUTDOWN_ALL))
+    }
+
+    /// What `hafen shutdown --all` wants of this host, once nothing is left to stop anywhere. Until then the others need its vote.
+    pub fn shutdown_due(&self) -> Option<&str> {
+        let wish = self.replica.hosts.get(&self.me().host)?.status.attributes.get(SHUTDOWN_ALL)?;
+        let is_idle = self.present_hosts().all(|record| !history::may_run_something(&record.status));
+        (is_idle || self.is_settled()).then_some(wish)
+    }
+
+    pub(super) fn pacing(&self) -> Pacing {
+        let cib = self.replica.cib();
+        let priority =
+            |id: &str| cib.resource(id).and_then(|one| one.meta("priority")).and_then(score::parse);
+        let machines = virtual_machines(cib).into_iter().map(|vm| (priority(&vm.id).unwrap_or(0), vm.id));
+        Pacing {
+            priorities: machines.map(|(priority, id)| (id, priority)).collect(),
+            start_limit: cib.property("vm-start-limit").and_then(|limit| limit.parse().ok()).unwrap_or(0),
+            boot_ms: cib.property_duration_ms("vm-boot-time"),
+            booting: self.planner.booting.clone(),
+            draining: self
+                .replica
+                .hosts
+                .keys()
+                .copied()
+                .filter(|host| self.drain_left_ms(*host).is_some())
+                .collect(),
+            stops_all: self.stops_all(),
+        }
+    }
+
+    /// How long a host that shuts down may still migrate.
+    pub(super) fn drain_left_ms(&self, host: HostId) -> Option<u64> {
+        let since = self.replica.hosts.get(&host)?.status.attributes.get("shutdown")?;
+        let since_ms = since.parse::<u64>().ok().filter(|since| *since > 0)?.saturating_mul(1000);
+        Some(match self.replica.cib().property_duration_ms("drain-timeout") {
+            0 => u64::MAX,
+            limit_ms => limit_ms.saturating_sub(self.now.wall_ms.saturating_sub(since_ms)),
+        })
+    }
+
+    /// What is still on a host after `drain-timeout` is stopped and started instead.
+    pub(super) fn end_overdue_drains(&self, cib: &mut Cib) {
+        for (_, record) in self.replica.hosts.iter().filter(|(host, _)| self.drain_left_ms(**host) == Some(0))
+        {
+            for (resource, _) in record.status.resources.iter().filter(|(_, one)| history::may_be_active(one))
+            {
+                switch_off(cib, resource.split(':').next().unwrap_or(resource), "allow-migrate");
+            }
+        }
+    }
+
+    /// Adds to an order what the scheduler does not know.
+    pub(super) fn complete_for_machine(&self, order: &mut Execute, plan: &Plan) {
+        let is_own = is_kept_by(order.provider.as_deref(), &order.agent);
+        let more = match (order.task.as_str(), self.drain_left_ms(order.host)) {
+            // As a parameter, each change of it would restart the machine.
+            ("start", _) if is_own => {
+                let packed =
+                    self.replica.cib().resource(&order.resource).and_then(|one| one.meta(DEFINITION));
+                packed.map(|packed| (DEFINITION, packed.to_owned()))
+            }
+            ("migrate_to", Some(left_ms)) if is_own => {
+                order.timeout_ms = order.timeout_ms.min(left_ms.max(LAST_MIGRATION_MS));
+                Some(("timeout", order.timeout_ms.to_string()))
+            }
+            ("stop", Some(left_ms)) if !self.stops_all() => {
+                self.why_not_live(order, plan, left_ms).map(|why| (DRAIN_REASON, why))
+            }
+            _ => None,
+        };
+        order.meta.extend(more.map(|(name, value)| (name.to_owned(), value)));
+    }
+
+    fn why_not_live(&self, stop: &Execute, plan: &Plan, left_ms: u64) -> Option<String> {
+        let (vm, status) = (&stop.resource, &self.replica.hosts.get(&stop.host)?.status);
+        let machine = virtual_machine(self.replica.cib(), vm).filter(|machine| machine.should_run)?;
+        if planned_target(plan, vm).is_some() || !status.resources.get(vm).is_some_and(history::is_active) {
+            return None;
+        }
+        let starts = |kind: &ActionKind| matches!(kind, ActionKind::Resource { resource, task, .. } if task == "start" && resource.id == *vm);
+        Some(match status.broken_migrations.get(vm) {
+            _ if !plan.actions.iter().any(|action| starts(&action.kind)) => {
+                format!("no other host can take it (`hafen explain {vm}`)")
+            }
+            _ if !machine.allow_migrate => "allow-migrate is not set".to_owned(),
+            _ if left_ms == 0 => "drain-timeout has passed".to_owned(),
+            Some(broken) => format!("its migration failed ({})", broken.failure.exit_reason),
+            None => "it must restart, or something that it depends on must".to_owned(),
+        })
+    }
+
+    pub(super) fn log_drain(&mut self, order: &Execute) {
+        if let Some(why) = order.meta.get(DRAIN_REASON) {
+            self.log(events::not_drained(&order.resource, &self.replica.uname(order.host), why));
+        }
+    }
+}
