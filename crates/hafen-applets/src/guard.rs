@@ -145,7 +145,8 @@ pub(super) fn is_before(saved: Version, present: &Cib) -> Option<String> {
 }
 
 /// A preview, a line for each consequence.
-pub(super) fn lines(preview: &Preview) -> Vec<String> {
+#[must_use]
+pub fn lines(preview: &Preview) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     let stranded: Vec<&str> = preview.leaves_nowhere().map(|idle| idle.resource.as_str()).collect();
     if preview.is_last_host && !stranded.is_empty() {

@@ -270,6 +270,9 @@ impl From<Failure> for Failed {
             | Failure::WouldNotArrive { .. }
             | Failure::NoRestart { .. }
             | Failure::NotAdopted { .. }
+            | Failure::Machine(_)
+            | Failure::Silent(_)
+            | Failure::NoCapacity(_)
             | Failure::NothingToUndo => Failed::new(CrmExit::Error, failure.to_string()),
             Failure::TooLate | Failure::NoTime(_) | Failure::NoMachine(_) | Failure::NotPrimitive(_) => {
                 Failed::usage(failure.to_string())

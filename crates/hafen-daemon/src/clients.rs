@@ -222,8 +222,8 @@ async fn converse(
                 let follower = Follower { number, follow, user, peer, surroundings };
                 return follower.send(after, &mut incoming, &mut write).await;
             }
-            Ok(Numbered { number, body: Request::Console { resource, host, kind } }) => {
-                match surroundings.consoles.open(host.as_deref(), resource, kind).await {
+            Ok(Numbered { number, body: body @ (Request::Console { .. } | Request::Hypervisor { .. }) }) => {
+                match surroundings.consoles.open(body).await {
                     Ok(console) => {
                         send(&mut write, &Numbered { number, body: Reply::Done { note: None } }).await?;
                         consoles::carry(tokio::io::join(incoming.into_rest(), write), console).await;
@@ -285,6 +285,7 @@ async fn admitted(
         | Request::TransitionInput { .. }
         | Request::Changes
         | Request::Console { .. }
+        | Request::Hypervisor { .. }
         | Request::As { .. },
     ) = (&user, &body)
     {

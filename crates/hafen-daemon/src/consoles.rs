@@ -2,19 +2,25 @@
 //!
 //! Agents offer consoles as sockets in a folder (`hafen_ocf::consoles`). Between hosts the bytes go over the port between
 //! hosts; in a lab, whose hosts share a folder, over a socket there. Whoever asks was judged by the daemon that he asked.
+//!
+//! A session with a host's hypervisor goes the same way, and ends at a process of its own (`hafen_ocf::hypervisor`).
 
 use std::io;
+use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
+use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
 use hafen_bus::streams::{BoxStream, ByteStream};
-use hafen_protocol::client::{ConsoleKind, Failure};
+use hafen_operations::hypervisor::Question;
+use hafen_protocol::client::{ConsoleKind, Failure, Request};
 use hafen_setup::peer::StreamConnector;
 use hafen_setup::{Host, Paths, SetupError};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{UnixListener, UnixStream};
+use tokio::process::Command;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
@@ -30,10 +36,11 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 const LINE_BYTES_MAXIMUM: u64 = 4096;
 
 /// What one host asks of another: a line of JSON. The answer is one, too: `Result<(), Failure>`.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 struct Wanted {
     resource: String,
-    kind: ConsoleKind,
+    /// None: a session with the hypervisor.
+    kind: Option<ConsoleKind>,
 }
 
 /// Where the consoles of this host and of others are.
@@ -72,15 +79,14 @@ impl Consoles {
         self.lab.as_ref().map(|folder| folder.join(format!("consoles-{host}.sock")))
     }
 
-    /// Connects to a console.
-    pub(crate) async fn open(
-        &self,
-        host: Option<&str>,
-        resource: String,
-        kind: ConsoleKind,
-    ) -> Result<BoxStream, Failure> {
-        let wanted = Wanted { resource, kind };
-        match host.filter(|host| *host != self.host) {
+    /// Connects to the console or the hypervisor that a request names.
+    pub(crate) async fn open(&self, request: Request) -> Result<BoxStream, Failure> {
+        let (host, wanted) = match request {
+            Request::Console { resource, host, kind } => (host, Wanted { resource, kind: Some(kind) }),
+            Request::Hypervisor { host } => (Some(host), Wanted::default()),
+            _ => return Err(unreachable(&self.host, "the request names no console")),
+        };
+        match host.as_deref().filter(|host| *host != self.host) {
             None => here(&self.folder, &wanted).await,
             Some(host) => {
                 let connected = timeout(CONNECT_TIMEOUT, self.there(host, &wanted)).await;
@@ -123,27 +129,56 @@ async fn connect(name: &str) -> io::Result<BoxStream> {
 
 /// A console of this host.
 async fn here(folder: &Path, wanted: &Wanted) -> Result<BoxStream, Failure> {
-    let Wanted { resource, kind } = wanted;
+    let failure =
+        |kind: &str, message, mend: &str| Failure { kind: kind.to_owned(), message, mend: mend.to_owned() };
+    let Wanted { resource, kind: Some(kind) } = wanted else {
+        let failed = |error| failure("busy", format!("cannot ask the hypervisor: {error}"), "Try again");
+        return Ok(Box::new(hypervisor().map_err(failed)?));
+    };
     let is_name = !resource.starts_with('.') && !resource.contains('/');
-    let socket = folder.join(resource).join(kind.name());
-    match UnixStream::connect(socket).await {
-        Ok(stream) if is_name => Ok(Box::new(stream)),
-        _ => Err(Failure {
-            kind: "not-found".to_owned(),
-            message: format!("{resource} offers no {} console here", kind.name()),
-            mend: match kind {
-                ConsoleKind::Serial => "Give it the parameter 'serial', then restart it",
-                ConsoleKind::Screen => "Give it the parameter 'screen=true', then restart it",
-            }
-            .to_owned(),
-        }),
+    if is_name && let Ok(stream) = UnixStream::connect(folder.join(resource).join(kind.name())).await {
+        return Ok(Box::new(stream));
     }
+    match timeout(CONNECT_TIMEOUT, of_guest(resource, *kind)).await {
+        Ok(Ok(Ok(stream))) => Ok(Box::new(stream)),
+        Ok(Ok(Err(why))) if !why.is_empty() => Err(failure("not-found", why, "")),
+        _ => Err(failure(
+            "not-found",
+            format!("{resource} offers no {} console here", kind.name()),
+            match kind {
+                ConsoleKind::Serial => "With ocf:hafen:qemu, give it the parameter 'serial', then restart it",
+                ConsoleKind::Screen => {
+                    "With ocf:hafen:qemu, give it the parameter 'screen=true', then restart it"
+                }
+            },
+        )),
+    }
+}
+
+/// Starts the process of a session. It ends with the stream.
+fn hypervisor() -> io::Result<UnixStream> {
+    let (ours, theirs) = std::os::unix::net::UnixStream::pair()?;
+    // After an upgrade this is still the daemon's own release.
+    let mut command = Command::new("/proc/self/exe");
+    command.arg0("hafen").arg("hypervisor").env("PATH", hafen_agents::TOOL_PATH).stderr(Stdio::null());
+    let mut child =
+        command.stdin(OwnedFd::from(theirs.try_clone()?)).stdout(OwnedFd::from(theirs)).spawn()?;
+    tokio::spawn(async move { child.wait().await });
+    ours.set_nonblocking(true)?;
+    UnixStream::from_std(ours)
+}
+
+/// The console of a guest of libvirt or xl, or why it has none.
+async fn of_guest(resource: &str, kind: ConsoleKind) -> io::Result<Result<UnixStream, String>> {
+    let mut stream = hypervisor()?;
+    send(&mut stream, &Question::Console(resource.to_owned(), kind)).await?;
+    Ok(receive::<Result<(), String>>(&mut stream).await?.map(|()| stream))
 }
 
 fn unreachable(host: &str, why: &str) -> Failure {
     Failure {
         kind: "unreachable".to_owned(),
-        message: format!("the consoles of {host} cannot be reached: {why}"),
+        message: format!("{host} cannot be reached: {why}"),
         mend: "Look whether that host's daemon runs, in the same version as here".to_owned(),
     }
 }

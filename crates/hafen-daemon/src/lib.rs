@@ -15,6 +15,7 @@ mod consoles;
 mod error;
 mod executor;
 mod fencing;
+mod guests;
 mod log;
 mod memory;
 mod notify;

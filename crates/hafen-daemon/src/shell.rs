@@ -25,6 +25,7 @@ use crate::consoles::Consoles;
 use crate::error::DaemonError;
 use crate::executor::{self, Link, LinkEvent, to_operation};
 use crate::fencing::{Fencing, Next};
+use crate::guests::GuestWatch;
 use crate::log::EventLog;
 use crate::memory::{Memory, next_incarnation};
 use crate::notify::Notify;
@@ -149,6 +150,7 @@ struct Shell {
     /// Words of humans that a host is off, by the number of their request.
     words: BTreeMap<u64, word::Word>,
     place: Watch,
+    guests: GuestWatch,
     /// What the node was told of this host's place.
     removed: bool,
     /// Whether there was quorum at the last look.
@@ -206,6 +208,7 @@ impl Shell {
             fences: fencing::Fences::new(),
             words: BTreeMap::new(),
             place: Watch::start(config),
+            guests: GuestWatch::new(config),
             removed: false,
             quorate: false,
             clients,
@@ -243,6 +246,8 @@ impl Shell {
             self.report_due = instant + REPORT_INTERVAL;
             self.report();
             self.look_at_place();
+            self.guests.look(&self.node);
+            self.follow_shutdown();
             self.keep_leaving();
         }
         if instant >= self.load_due {

@@ -12,6 +12,7 @@ pub mod consoles;
 pub mod deadline;
 pub mod description;
 pub mod fence_lab;
+pub mod hypervisor;
 mod json_lines;
 mod libvirt;
 pub mod operation;

@@ -2,6 +2,22 @@
 
 use std::time::Duration;
 
+use hafen_vm::{DEFINITION, Guest};
+
+use crate::outcome::{AgentError, OcfCode};
+
+/// The guest's definition that the cluster sends with a start, if it keeps one.
+pub(crate) fn stored_definition(is_required: bool) -> Result<Option<String>, AgentError> {
+    let found = match std::env::var(format!("OCF_RESKEY_CRM_meta_{DEFINITION}")) {
+        Ok(packed) => Guest::unpack(&packed).map(|guest| Some(guest.text)),
+        Err(_) if is_required => {
+            Err("the guest has no definition. Give it one with `hafen vm import FILE`".to_owned())
+        }
+        Err(_) => Ok(None),
+    };
+    found.map_err(|why| AgentError::new(OcfCode::Configured, why))
+}
+
 /// What the cluster manager says about the operation itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operation {

@@ -10,6 +10,7 @@ use hafen_client::{Client, ClientError};
 use hafen_protocol::client::Edit;
 use hafen_scheduler::{Preview, preview};
 
+use crate::capacity::admit;
 use crate::consent::{Consent, Unasked, reconfigured};
 use crate::validity::{count, fault, stays_valid};
 use crate::{Failure, Named, Refusal};
@@ -220,6 +221,7 @@ impl Cluster {
                     if patchset.changes().next().is_none() {
                         return Ok(value);
                     }
+                    admit(client, &before, &after)?;
                     // Once is enough where other changes come first.
                     if std::mem::take(&mut is_asked) && !agreed(client, self.consent.as_mut(), &after) {
                         return Err(Failure::Declined.into());
@@ -252,10 +254,16 @@ impl Cluster {
                 Ok(())
             });
         };
-        if self.consent.is_asked() {
+        let may_need_capacity = |edit: &Edit| {
+            !matches!(edit, Edit::Property { .. } | Edit::NodeAttribute { .. } | Edit::Delete { .. })
+        };
+        if self.consent.is_asked() || edits.iter().any(may_need_capacity) {
             let before = client.cib(false).ok().and_then(|xml| Cib::parse(&xml).ok());
             // What cannot be made, the daemon refuses with the reason.
-            let after: Option<Cib> = before.and_then(|before| edited(&before).ok());
+            let after: Option<Cib> = before.as_ref().and_then(|before| edited(before).ok());
+            if let Some((before, after)) = before.as_ref().zip(after.as_ref()) {
+                admit(client, before, after)?;
+            }
             if after.is_some_and(|after| !agreed(client, self.consent.as_mut(), &after)) {
                 return Err(Failure::Declined);
             }

@@ -110,6 +110,15 @@ pub enum Failure {
         /// Why.
         why: String,
     },
+    /// Something cannot be done with a virtual machine: the causes with their fixes, a line each.
+    #[error("{0}")]
+    Machine(String),
+    /// A host that must be asked gives no answer.
+    #[error("{0}")]
+    Silent(String),
+    /// `capacity-policy` is against a change.
+    #[error("refused by capacity-policy: {0}. See `hafen capacity`")]
+    NoCapacity(String),
     /// A text that names no time.
     #[error("{0}")]
     NoTime(String),

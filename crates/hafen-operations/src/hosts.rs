@@ -35,6 +35,9 @@ impl HostMode {
     }
 }
 
+/// The value of [`hafen_scheduler::SHUTDOWN_ALL`] with which hosts power off at the end.
+pub const POWER_OFF: &str = "poweroff";
+
 /// A change of an attribute that holds until its host leaves the cluster.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Transient<'a> {
@@ -135,6 +138,51 @@ impl Cluster {
         let Some(id) = id else { return Ok(false) };
         self.edit(vec![Edit::Delete { id, missing_ok: true }], false)?;
         Ok(true)
+    }
+
+    /// Has all resources stopped and all hosts leave. Nothing of it is stored, so all starts again with the hosts. Returns the hosts that
+    /// are not reached.
+    pub fn shut_down_all(&mut self, power_off: bool) -> Result<Vec<String>, Failure> {
+        self.tell_all_hosts(Some(if power_off { POWER_OFF } else { "stop" }))
+    }
+
+    /// Waits until the daemon has ended. Each stop has its own timeout.
+    pub fn await_shutdown(&mut self) -> Result<(), Failure> {
+        let _waiting = hafen_client::Waiting::new("all resources to stop");
+        loop {
+            let status = match self.running()?.status() {
+                Ok(status) => status,
+                Err(error) if error.kind() == "timeout" => return Err(error.into()),
+                Err(_) => return Ok(()),
+            };
+            let own = status.hosts.iter().find(|host| host.name == status.host && host.is_member());
+            if own.is_some_and(|host| !host.attributes.contains_key(hafen_scheduler::SHUTDOWN_ALL)) {
+                return Err(Failure::Machine("the shutdown was cancelled".to_owned()));
+            }
+            std::thread::sleep(std::time::Duration::from_millis(500));
+        }
+    }
+
+    /// Takes a shutdown back, for the hosts that have not left yet.
+    pub fn cancel_shutdown(&mut self) -> Result<Vec<String>, Failure> {
+        self.tell_all_hosts(None)
+    }
+
+    fn tell_all_hosts(&mut self, value: Option<&str>) -> Result<Vec<String>, Failure> {
+        let status = self.running()?.status()?;
+        let (mut present, absent): (Vec<_>, Vec<_>) =
+            status.hosts.into_iter().partition(|host| host.is_member());
+        // The daemon that is asked may end as soon as it is told.
+        present.sort_by_key(|host| host.name == status.host);
+        for host in present {
+            self.set_transient(&Transient {
+                host: Some(&host.name),
+                name: hafen_scheduler::SHUTDOWN_ALL,
+                value,
+                ..Transient::default()
+            })?;
+        }
+        Ok(absent.into_iter().map(|host| host.name).collect())
     }
 
     /// Stops what runs on the daemon's host, and then the daemon.

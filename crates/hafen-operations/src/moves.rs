@@ -242,6 +242,7 @@ impl Cluster {
     /// Has a resource go to a host, and stay there until the move is cleared or over.
     pub fn move_to(&mut self, resource: &str, host: &str, wish: &Wish) -> Result<Move, Failure> {
         let planned = self.planned_move(resource, host, wish)?;
+        self.check_move(resource, host)?;
         self.make_move(&planned)?;
         Ok(planned)
     }

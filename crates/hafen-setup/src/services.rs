@@ -136,6 +136,25 @@ impl Services {
         self.order(&["start"], service)
     }
 
+    /// Begins to shut the host down.
+    ///
+    /// # Errors
+    /// When systemd refuses, or does not run.
+    pub fn power_off(&self) -> Result<(), SetupError> {
+        let refusal = match self.manager {
+            Manager::Systemd => {
+                let said = run(
+                    "systemctl",
+                    &["--no-block", "start", "--job-mode=replace-irreversibly", "poweroff.target"],
+                    SERVICE_TIMEOUT,
+                )?;
+                Some(said.text).filter(|_| !said.status.success())
+            }
+            _ => Some("systemd does not run".to_owned()),
+        };
+        refusal.map_or(Ok(()), |why| Err(SetupError::state(why, "Power the host off by hand")))
+    }
+
     /// Stops a service that may have stopped already; it does not come back at a boot.
     ///
     /// # Errors

@@ -32,7 +32,8 @@ impl Masks {
     }
 
     fn is_secret(&self, name: &str) -> bool {
-        is_secret(name) || self.patterns.iter().any(|pattern| pattern.is_match(name))
+        // A VM's definition may hold the password of its screen.
+        is_secret(name) || name == "definition" || self.patterns.iter().any(|pattern| pattern.is_match(name))
     }
 
     /// Learns the values of secrets, so that they are masked wherever they stand, from texts that hold configurations.

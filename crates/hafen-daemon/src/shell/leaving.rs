@@ -10,6 +10,9 @@ pub(super) struct Leaving {
     /// The requests for it that the node has not answered.
     unanswered: Vec<u64>,
     done: bool,
+    /// Whether `hafen shutdown --all` was due at the last look.
+    was_due: bool,
+    powers_off: bool,
 }
 
 impl Leaving {
@@ -35,6 +38,19 @@ impl Shell {
         self.keep_leaving();
     }
 
+    /// `hafen shutdown --all`. It must be due at two looks in a row, since the hosts are told one after the other.
+    pub(super) fn follow_shutdown(&mut self) {
+        let due = self.node.shutdown_due().map(|wish| wish == hafen_operations::POWER_OFF);
+        if std::mem::replace(&mut self.leaving.was_due, due.is_some())
+            && let Some(powers_off) = due
+        {
+            if !self.leaving.signalled {
+                self.leave();
+            }
+            self.leaving.powers_off = powers_off;
+        }
+    }
+
     /// Asks again after a refusal: systemd sends its signal only once.
     pub(super) fn keep_leaving(&mut self) {
         if self.leaving.signalled && self.leaving.unanswered.is_empty() {
@@ -50,6 +66,12 @@ impl Shell {
             return Err(DaemonError::Ended(reason));
         }
         tracing::info!("the daemon ends: {reason}");
+        if self.leaving.powers_off {
+            let services = hafen_setup::services::Services::find(&hafen_setup::Paths::default());
+            if let Err(error) = services.and_then(|services| services.power_off()) {
+                tracing::error!("this host stays on: {error}");
+            }
+        }
         Ok(())
     }
 }

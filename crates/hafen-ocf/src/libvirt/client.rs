@@ -7,7 +7,7 @@ use super::identity::{Identity, Uuid};
 use super::wire::{Arguments, CallError, Reply, Wire};
 use crate::deadline::Deadline;
 
-const SOCKET: &str = "/run/libvirt/libvirt-sock";
+pub(super) const SOCKET: &str = "/run/libvirt/libvirt-sock";
 /// The XML namespace of the agent's element in a domain's metadata.
 pub(super) const NAMESPACE: &str = "urn:hafen:migration:1";
 
@@ -15,22 +15,31 @@ const OPEN: u32 = 1;
 const CLOSE: u32 = 2;
 const CREATE_XML: u32 = 10;
 const DESTROY: u32 = 12;
+const GET_XML: u32 = 14;
 const GET_AUTOSTART: u32 = 15;
 const LOOKUP_BY_NAME: u32 = 23;
 const LOOKUP_BY_UUID: u32 = 24;
 const RESUME: u32 = 28;
 const SET_AUTOSTART: u32 = 29;
+const SET_MEMORY: u32 = 31;
 const SHUTDOWN: u32 = 33;
 const AUTH_LIST: u32 = 66;
 const AUTH_POLKIT: u32 = 70;
+const IS_PERSISTENT: u32 = 151;
 const GET_JOB_INFO: u32 = 163;
 const ABORT_JOB: u32 = 164;
 const SET_MAX_DOWNTIME: u32 = 166;
+const HAS_MANAGED_SAVE_IMAGE: u32 = 183;
+const COUNT_SNAPSHOTS: u32 = 187;
 const GET_STATE: u32 = 212;
+const UNDEFINE_FLAGS: u32 = 231;
 const SET_METADATA: u32 = 264;
 const GET_METADATA: u32 = 265;
+const LIST_ALL: u32 = 273;
 const MIGRATE_PERFORM3_PARAMS: u32 = 305;
+const DEFINE_XML_FLAGS: u32 = 350;
 
+const ERROR_INVALID_ARGUMENT: u32 = 8;
 const ERROR_NO_DOMAIN: u32 = 42;
 const ERROR_NOT_RUNNING: u32 = 55;
 const ERROR_NO_METADATA: u32 = 80;
@@ -40,8 +49,17 @@ const POLKIT: u32 = 2;
 const START_PAUSED: u32 = 1;
 const METADATA_ELEMENT: u32 = 2;
 const AFFECT_LIVE: u32 = 1;
+const KEEP_NVRAM: u32 = 8;
+const KEEP_TPM: u32 = 64;
 const PARAMETER_UNSIGNED_LONG: u32 = 4;
 const PARAMETER_STRING: u32 = 7;
+
+/// The XML of a running domain, with the paths and ports of this run.
+pub(super) const XML_LIVE: u32 = 0;
+/// With passwords, as the domain would start.
+pub(super) const XML_DEFINED: u32 = 1 | 2;
+/// With passwords, as the domain runs, in a form that can be defined.
+pub(super) const XML_MIGRATABLE: u32 = 1 | 8;
 
 /// Live, peer to peer, and paused on the target: libvirt by itself could run the guest on both hosts.
 const MIGRATE_ALWAYS: u32 = 1 | 2 | 32;
@@ -60,7 +78,7 @@ pub(super) struct Domain {
 }
 
 impl Domain {
-    fn read(mut reply: Reply) -> Result<Self, CallError> {
+    fn read(reply: &mut Reply) -> Result<Self, CallError> {
         Ok(Self { name: reply.text()?, uuid: Uuid(reply.array()?), id: reply.number()? })
     }
 
@@ -111,8 +129,8 @@ impl Client {
         let by_uuid = identity.uuid.map(|uuid| (LOOKUP_BY_UUID, Arguments::default().raw(&uuid.0)));
         let by_name = (LOOKUP_BY_NAME, Arguments::default().text(&identity.name));
         for (procedure, arguments) in by_uuid.into_iter().chain([by_name]) {
-            if let Some(reply) = unless(self.0.call(procedure, arguments), &[ERROR_NO_DOMAIN])? {
-                return Domain::read(reply).map(Some);
+            if let Some(mut reply) = unless(self.0.call(procedure, arguments), &[ERROR_NO_DOMAIN])? {
+                return Domain::read(&mut reply).map(Some);
             }
         }
         Ok(None)
@@ -124,8 +142,60 @@ impl Client {
         reply.map(|mut reply| Ok((reply.number()?, reply.number()?))).transpose()
     }
 
+    pub(super) fn all(&mut self) -> Result<Vec<Domain>, CallError> {
+        let mut reply = self.0.call(LIST_ALL, Arguments::default().number(1).number(0))?;
+        (0..reply.number()?).map(|_| Domain::read(&mut reply)).collect()
+    }
+
+    /// Nothing if the domain is gone.
+    pub(super) fn xml(&mut self, domain: &Domain, flags: u32) -> Result<Option<String>, CallError> {
+        let reply = unless(self.0.call(GET_XML, domain.arguments().number(flags)), &[ERROR_NO_DOMAIN])?;
+        reply.map(|mut reply| reply.text()).transpose()
+    }
+
+    /// With `is_strict`, libvirt checks the XML against its schema.
+    pub(super) fn define(&mut self, xml: &str, is_strict: bool) -> Result<Domain, CallError> {
+        Domain::read(
+            &mut self.0.call(DEFINE_XML_FLAGS, Arguments::default().text(xml).number(is_strict.into()))?,
+        )
+    }
+
+    /// Removes libvirt's own definition, if it has one, and no other file.
+    pub(super) fn undefine(&mut self, domain: &Domain) -> Result<(), CallError> {
+        if self.0.call(IS_PERSISTENT, domain.arguments())?.number()? == 0 {
+            return Ok(());
+        }
+        // libvirt 9 obeys that flag, but logs an error for it.
+        let has_tpm = self.xml(domain, XML_DEFINED)?.is_some_and(|xml| xml.contains("<tpm"));
+        let flags = if has_tpm { KEEP_NVRAM | KEEP_TPM } else { KEEP_NVRAM };
+        let keeping = self.0.call(UNDEFINE_FLAGS, domain.arguments().number(flags));
+        // The Xen driver does not know these flags, and deletes neither.
+        if unless(keeping, &[ERROR_INVALID_ARGUMENT])?.is_none() {
+            self.0.call(UNDEFINE_FLAGS, domain.arguments().number(0))?;
+        }
+        Ok(())
+    }
+
+    /// A driver that lacks the call has none.
+    fn has(&mut self, procedure: u32, domain: &Domain) -> bool {
+        let count = self.0.call(procedure, domain.arguments().number(0)).and_then(|mut reply| reply.number());
+        count.is_ok_and(|count| count > 0)
+    }
+
+    pub(super) fn has_saved_state(&mut self, domain: &Domain) -> bool {
+        self.has(HAS_MANAGED_SAVE_IMAGE, domain)
+    }
+
+    pub(super) fn has_snapshots(&mut self, domain: &Domain) -> bool {
+        self.has(COUNT_SNAPSHOTS, domain)
+    }
+
+    pub(super) fn set_memory(&mut self, domain: &Domain, kib: u64) -> Result<(), CallError> {
+        self.0.call(SET_MEMORY, domain.arguments().long(kib)).map(drop)
+    }
+
     pub(super) fn create_paused(&mut self, xml: &str) -> Result<Domain, CallError> {
-        Domain::read(self.0.call(CREATE_XML, Arguments::default().text(xml).number(START_PAUSED))?)
+        Domain::read(&mut self.0.call(CREATE_XML, Arguments::default().text(xml).number(START_PAUSED))?)
     }
 
     pub(super) fn resume(&mut self, domain: &Domain) -> Result<(), CallError> {

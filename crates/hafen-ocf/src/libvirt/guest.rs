@@ -66,7 +66,10 @@ impl Guest {
         // The file may be on storage that is not mounted here. Most are named after their domains.
         let identity = noted.or_else(defined).unwrap_or_else(|| {
             let stem = parameters.config.file_stem().map(|stem| stem.to_string_lossy().into_owned());
-            Identity { name: stem.unwrap_or_else(|| parameters.resource.clone()), uuid: None }
+            Identity {
+                name: parameters.name.clone().or(stem).unwrap_or_else(|| parameters.resource.clone()),
+                uuid: None,
+            }
         });
         Self { parameters, operation, deadline, identity, is_noted }
     }

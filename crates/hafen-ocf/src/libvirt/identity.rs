@@ -91,7 +91,10 @@ impl Definition {
         if File::open(path)?.take(XML_BYTES_MAXIMUM + 1).read_to_end(&mut bytes)? as u64 > XML_BYTES_MAXIMUM {
             return Err(format!("it is larger than {} MiB", XML_BYTES_MAXIMUM >> 20).into());
         }
-        let bytes = hafen_cib::text::plain(bytes)?;
+        Self::parse(hafen_cib::text::plain(bytes)?)
+    }
+
+    pub(super) fn parse(bytes: Vec<u8>) -> Result<Self, Box<dyn std::error::Error>> {
         let identity = Identity::of(Document::parse_bytes(&bytes)?.root())?;
         let text = String::from_utf8(bytes)?;
         // The declaration may name the encoding that the file had.

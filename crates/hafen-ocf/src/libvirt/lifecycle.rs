@@ -10,6 +10,7 @@ use super::parameters::Driver;
 use super::state::{Presence, State};
 use super::{qemu, xen};
 use crate::deadline::Deadline;
+use crate::operation::stored_definition;
 use crate::outcome::{AgentError, OcfCode};
 use crate::program;
 
@@ -20,7 +21,12 @@ const FORCE_RESERVE: Duration = Duration::from_secs(30);
 const SCRIPT_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) fn start(guest: &mut Guest) -> Result<(), AgentError> {
-    let definition = Definition::read(&guest.parameters.config)?;
+    let definition = match stored_definition(guest.parameters.config.as_os_str().is_empty())? {
+        Some(text) => {
+            Definition::parse(text.into_bytes()).map_err(|why| AgentError::generic(why.to_string()))?
+        }
+        None => Definition::read(&guest.parameters.config)?,
+    };
     guest.identity = definition.identity;
     let mut sight = guest.look()?;
     let is_there = sight.state == State::Running || guest.is_noted && sight.presence() == Presence::Owned;
@@ -29,7 +35,8 @@ pub(super) fn start(guest: &mut Guest) -> Result<(), AgentError> {
         guest.destroy(&mut sight)?;
         let (mut client, _) = sight.libvirt.map_err(AgentError::generic)?;
         // Paused: a libvirtd that hangs may create it after the cluster has started it elsewhere.
-        let domain = client.until(guest.deadline).create_paused(&definition.xml)?;
+        let xml = hafen_vm::keeping_tpm_state(&definition.xml).unwrap_or(definition.xml);
+        let domain = client.until(guest.deadline).create_paused(&xml)?;
         guest.note(&domain);
         client.disable_autostart(&domain)?;
         // The file may have been saved during a migration.

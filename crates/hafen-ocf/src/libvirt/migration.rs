@@ -1,9 +1,11 @@
 //! Live migration, and the steps that settle a broken one (`hafen_protocol::handover`).
 
+use std::os::unix::fs::{MetadataExt, chown};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use hafen_cib::Document;
 use hafen_protocol::handover::{Found, Step};
 use hafen_setup::Paths;
 use hafen_setup::corosync_conf::CorosyncConf;
@@ -14,6 +16,7 @@ use super::parameters::{Driver, Parameters};
 use super::state::{Mark, Presence, State};
 use super::wire::CallError;
 use super::{daemon, qemu};
+use crate::hypervisor::real;
 use crate::outcome::AgentError;
 
 /// A transfer that sends nothing for this long has failed.
@@ -118,6 +121,34 @@ fn transfer(guest: &Guest, watcher: &mut Client, domain: &Domain, route: Route) 
     }
 }
 
+/// When the other copy ends, its libvirt gives the files that it does not know as shared back to root. QEMU could not reopen them.
+fn reclaim_disks(guest: &Guest, client: &mut Client, domain: &Domain) {
+    let xml =
+        guest.parameters.assume_shared_storage.then(|| client.xml(domain, client::XML_LIVE).ok()?).flatten();
+    let Some((xml, (uid, gid))) = xml.as_deref().and_then(|xml| Some((xml, owner_of_images(xml)?))) else {
+        return;
+    };
+    let running = hafen_vm::Guest::parse(xml).unwrap_or_default();
+    let disks = running.disks.into_iter().filter(hafen_vm::Disk::is_exclusive).map(|disk| disk.source);
+    for path in disks.chain(running.nvram).filter_map(|path| real(&path).ok()) {
+        if path.metadata().is_ok_and(|file| file.is_file() && file.uid() == 0)
+            && let Err(error) = chown(&path, Some(uid), Some(gid))
+        {
+            eprintln!("WARNING: cannot give {} to QEMU's user: {error}", path.display());
+        }
+    }
+}
+
+/// The user and group to whom libvirt gives a running domain's files, if it does.
+fn owner_of_images(xml: &str) -> Option<(u32, u32)> {
+    let document = Document::parse(xml).ok()?;
+    let label =
+        document.root().children_named("seclabel").find(|one| one.attribute("model") == Some("dac"))?;
+    let text = label.child("imagelabel")?.text();
+    let (uid, gid) = text.split_once(':')?;
+    uid.parse().ok().zip(gid.parse().ok())
+}
+
 /// The cluster orders this when it has on record that the source's copy is gone.
 pub(super) fn migrate_from(guest: &Guest) -> Result<(), AgentError> {
     let mut sight = guest.look()?;
@@ -128,8 +159,13 @@ pub(super) fn migrate_from(guest: &Guest) -> Result<(), AgentError> {
     let (presence, stays_paused) = (sight.presence(), sight.mark.is_some_and(|mark| mark.was_suspended));
     let (client, domain) = sight.domain()?;
     match presence {
-        Presence::Arrived if !stays_paused => client.resume(domain)?,
-        Presence::Arrived | Presence::Owned => {}
+        Presence::Arrived => {
+            reclaim_disks(guest, client, domain);
+            if !stays_paused {
+                client.resume(domain)?;
+            }
+        }
+        Presence::Owned => {}
         _ => return Err(AgentError::generic("the VM has not arrived")),
     }
     guest.note(domain);
@@ -174,6 +210,7 @@ pub(super) fn step(guest: &Guest, step: Step) -> Result<Found, AgentError> {
         (presence, Step::Resume) => {
             let (client, domain) = sight.domain()?;
             if presence == Presence::Outgoing {
+                reclaim_disks(guest, client, domain);
                 client.resume(domain)?;
             }
             client.set_metadata(domain, None)?;

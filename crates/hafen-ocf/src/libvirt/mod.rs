@@ -1,5 +1,6 @@
 //! The agent `ocf:hafen:libvirt`.
 
+pub(crate) mod admin;
 mod client;
 mod daemon;
 mod guest;
@@ -49,6 +50,7 @@ fn act(action: &str) -> Result<i32, AgentError> {
         "stop" => lifecycle::stop(&guest)?,
         "migrate_to" => verdict.and_then(|()| migration::migrate_to(&guest))?,
         "migrate_from" => migration::migrate_from(&guest)?,
+        "validate-all" if guest.parameters.config.as_os_str().is_empty() => verdict?,
         "validate-all" => verdict.and_then(|()| Definition::read(&guest.parameters.config).map(drop))?,
         _ => {
             return Err(AgentError::new(

@@ -10,14 +10,22 @@ use crate::values::{configured, parse_boolean, parse_number, parse_time};
 
 const QEMU_URI: &str = "qemu:///system";
 
-const DESCRIPTIONS: [Description; 10] = [
+const DESCRIPTIONS: [Description; 11] = [
     parameter!(
         "config",
         "string",
         None,
-        true,
+        false,
         "Domain XML file",
-        "Absolute path of the domain's XML, as `virsh dumpxml --inactive --security-info` prints it. It must be the same on all hosts."
+        "Absolute path of the domain's XML, as `virsh dumpxml --inactive --security-info` prints it. It must be the same on all hosts. A definition in the cluster (`hafen vm import`) counts before it."
+    ),
+    parameter!(
+        "name",
+        "string",
+        None,
+        false,
+        "Name of the domain",
+        "Required without config, for a guest whose definition the cluster keeps. `hafen vm create` and `hafen vm import` set it."
     ),
     parameter!("uri", "string", Some(QEMU_URI), false, "Hypervisor", "qemu:///system or xen:///system."),
     parameter!(
@@ -136,6 +144,7 @@ impl Driver {
 pub(crate) struct Parameters {
     pub(super) resource: String,
     pub(super) config: PathBuf,
+    pub(super) name: Option<String>,
     pub(super) driver: Driver,
     pub(super) force_stop: bool,
     pub(super) shutdown_timeout: Option<Duration>,
@@ -155,11 +164,14 @@ impl Parameters {
         let mut read =
             Self { resource: variable("OCF_RESOURCE_INSTANCE").unwrap_or_default(), ..Self::default() };
         let mut verdict = Ok(());
-        for Description { name, required, .. } in DESCRIPTIONS {
+        for Description { name, .. } in DESCRIPTIONS {
             let value = variable(&format!("{PARAMETER}{name}")).unwrap_or_default();
-            if required || !value.trim().is_empty() {
+            if !value.trim().is_empty() {
                 verdict = verdict.and(read.set(name, value.trim()));
             }
+        }
+        if read.name.is_none() && read.config.as_os_str().is_empty() {
+            verdict = verdict.and(read.set("config", ""));
         }
         (read, verdict)
     }
@@ -170,6 +182,8 @@ impl Parameters {
         match (name, value.to_ascii_lowercase().as_str()) {
             ("config", _) if value.starts_with('/') => self.config = value.into(),
             ("config", _) => return wrong("the absolute path of a domain's XML file"),
+            ("name", _) if value.contains(['/', '\n']) => return wrong("a name without a slash"),
+            ("name", _) => self.name = Some(value.to_owned()),
             ("uri", QEMU_URI | "qemu+unix:///system") => self.driver = Driver::Qemu,
             ("uri", "xen:///system" | "xen+unix:///system" | "xen:///" | "xen://") => {
                 self.driver = Driver::Xen

@@ -99,11 +99,21 @@ pub(super) fn end(processes: &[PidFd], deadline: Deadline) -> io::Result<()> {
     Ok(())
 }
 
+fn records() -> impl Iterator<Item = Status> {
+    let paths = fs::read_dir(STATUS_DIR).into_iter().flatten().flatten().map(|entry| entry.path());
+    paths
+        .filter(|path| path.extension().is_some_and(|end| end == "xml"))
+        .filter_map(|path| Status::read(&path))
+}
+
+/// Whether libvirtd has started guests that it has not seen end.
+pub(super) fn has_records() -> bool {
+    records().next().is_some()
+}
+
 /// Whether a guest is arriving here, or leaving by another way than this agent.
 pub(super) fn has_migration() -> bool {
-    let paths = fs::read_dir(STATUS_DIR).into_iter().flatten().flatten().map(|entry| entry.path());
-    let files = paths.filter(|path| path.extension().is_some_and(|end| end == "xml"));
-    files.filter_map(|path| Status::read(&path)).any(|status| {
+    records().any(|status| {
         let root = status.0.root();
         let job = root.child("job").and_then(|job| job.attribute("async"));
         let lives = root.attribute("pid").and_then(|pid| pid.parse().ok()).is_some_and(hafen_sys::is_running);

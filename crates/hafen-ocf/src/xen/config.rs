@@ -1,12 +1,13 @@
 //! A guest's configuration file, in the syntax of xl.cfg(5).
 
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
+
+use hafen_vm::XlConfig;
 
 use crate::deadline::Deadline;
 
@@ -15,8 +16,8 @@ const SIZE_LIMIT_BYTES: u64 = 1 << 20;
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) struct Config {
-    values: BTreeMap<String, String>,
-    /// The content without a byte order mark and carriage returns, if it had any.
+    pub(super) settings: XlConfig,
+    /// The content, where `xl` cannot read it from the file: that has a byte order mark or carriage returns, or there is none.
     pub(super) cleaned: Option<Vec<u8>>,
 }
 
@@ -37,51 +38,17 @@ impl Config {
         Ok(Self::parse(&bytes))
     }
 
-    /// Finds the values that are strings or numbers. Mistakes are left for `xl` to report.
+    /// A definition that the cluster keeps.
+    pub(super) fn stored(text: String) -> Self {
+        Self { settings: XlConfig::parse(&text), cleaned: Some(text.into_bytes()) }
+    }
+
     fn parse(bytes: &[u8]) -> Self {
         let mut clean = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes).to_vec();
         clean.retain(|byte| *byte != b'\r');
-        let mut values = BTreeMap::new();
-        for statement in String::from_utf8_lossy(&clean).lines().flat_map(statements) {
-            if let Some((key, value)) = statement.split_once('=') {
-                let value = value.trim();
-                let quoted =
-                    ['"', '\''].into_iter().find_map(|quote| value.strip_prefix(quote)?.strip_suffix(quote));
-                values.insert(key.trim().to_owned(), quoted.unwrap_or(value).to_owned());
-            }
-        }
-        Self { values, cleaned: (clean != bytes).then_some(clean) }
-    }
-
-    pub(super) fn value(&self, key: &str) -> Option<&str> {
-        self.values.get(key).map(String::as_str).filter(|value| !value.is_empty())
-    }
-
-    pub(super) fn is_pv(&self) -> bool {
-        self.value("type").map_or(self.value("builder") != Some("hvm"), |kind| kind == "pv")
-    }
-}
-
-/// The parts of a line between semicolons, without its comment.
-fn statements(line: &str) -> Vec<&str> {
-    let (mut found, mut start, mut end, mut quote) = (Vec::new(), 0, line.len(), None);
-    let mut signs = line.char_indices();
-    while let Some((position, sign)) = signs.next() {
-        match (quote, sign) {
-            (Some(_), '\\') => _ = signs.next(),
-            (Some(open), _) if open == sign => quote = None,
-            (None, '"' | '\'') => quote = Some(sign),
-            (None, ';') => {
-                found.push(&line[start..position]);
-                start = position + 1;
-            }
-            (None, '#') => {
-                end = position;
-                break;
-            }
-            _ => {}
+        Self {
+            settings: XlConfig::parse(&String::from_utf8_lossy(&clean)),
+            cleaned: (clean != bytes).then_some(clean),
         }
     }
-    found.push(&line[start..end]);
-    found
 }

@@ -21,11 +21,16 @@ const SHUTDOWN_INTERVAL: Duration = Duration::from_secs(10);
 const DESTROY_RESERVE: Duration = Duration::from_secs(30);
 
 /// Whether the guest could start on this host.
-pub(super) fn validate(parameters: &Parameters, xl: Xl) -> Result<Config, AgentError> {
+pub(super) fn validate(
+    parameters: &Parameters,
+    stored: Option<String>,
+    xl: Xl,
+) -> Result<Config, AgentError> {
     let missing = |reason: String| AgentError::new(OcfCode::NotInstalled, reason);
-    let config = Config::read(&parameters.xmfile, xl.deadline)
+    let config = stored
+        .map_or_else(|| Config::read(&parameters.xmfile, xl.deadline), |text| Ok(Config::stored(text)))
         .map_err(|error| missing(format!("cannot read xmfile {}: {error}", parameters.xmfile.display())))?;
-    if let (None, Some(name)) = (&parameters.name, config.value("name")) {
+    if let (None, Some(name)) = (&parameters.name, config.settings.value("name")) {
         parse_name("xmfile: name", name)?;
     }
     if xl::is_no_xen_host() {

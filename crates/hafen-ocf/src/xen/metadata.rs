@@ -9,9 +9,9 @@ const PARAMETERS: [Description; 10] = [
         "xmfile",
         "string",
         None,
-        true,
+        false,
         "Configuration file",
-        "The absolute path of the guest's configuration file for xl. It must be the same on all hosts."
+        "The absolute path of the guest's configuration file for xl. It must be the same on all hosts. A definition in the cluster (`hafen vm import`) counts before it."
     ),
     parameter!(
         "name",
@@ -19,7 +19,7 @@ const PARAMETERS: [Description; 10] = [
         None,
         false,
         "Name of the domain",
-        "The default is the name in xmfile, or else the resource's. Set it if xmfile is on storage that can be absent."
+        "The default is the name in xmfile, or else the resource's. Set it if xmfile is on storage that can be absent. Without xmfile it is required."
     ),
     parameter!(
         "shutdown_timeout",

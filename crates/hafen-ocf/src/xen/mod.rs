@@ -1,5 +1,6 @@
 //! The agent `ocf:hafen:xen`: a guest of Xen's `xl`. Its migration keeps the contract of [`hafen_protocol::handover`].
 
+pub(crate) mod admin;
 mod config;
 mod guest;
 mod lifecycle;
@@ -17,7 +18,7 @@ pub(crate) mod xl;
 use hafen_protocol::handover::Step;
 
 use crate::deadline::Deadline;
-use crate::operation::Operation;
+use crate::operation::{Operation, stored_definition};
 use crate::outcome::{AgentError, OcfCode};
 use guest::Guest;
 use notes::{Note, Notes};
@@ -50,19 +51,22 @@ fn act(action: &str) -> Result<i32, AgentError> {
     if let Some(step) = Step::named(action) {
         return migration::settle(&guest()?, step).map(|found| found as i32);
     }
+    let has_no_file = parameters.xmfile.as_os_str().is_empty();
     match action {
         "monitor" | "status" => return lifecycle::monitor(&guest()?).map(OcfCode::exit_status),
         "start" => {
-            let config = validity.and_then(|()| lifecycle::validate(&parameters, xl));
+            let config =
+                validity.and_then(|()| lifecycle::validate(&parameters, stored_definition(has_no_file)?, xl));
             let config = config.inspect_err(|_| notes.try_write(Note::Nameless, ""))?;
             lifecycle::start(&guest()?, &config)?;
         }
         "stop" => lifecycle::stop(&guest()?, &operation)?,
         "migrate_to" => validity.and_then(|()| migration::migrate_to(&guest()?, &operation))?,
         "migrate_from" => migration::migrate_from(&guest()?)?,
+        "validate-all" if has_no_file => validity?,
         "validate-all" => {
             validity?;
-            if lifecycle::validate(&parameters, xl)?.is_pv() && !xl.info()?.can_migrate_pv() {
+            if lifecycle::validate(&parameters, None, xl)?.settings.is_pv() && !xl.info()?.can_migrate_pv() {
                 eprintln!("WARNING: {}", migration::NO_SHADOW_PAGING);
             }
         }

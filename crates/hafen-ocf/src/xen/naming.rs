@@ -15,7 +15,8 @@ pub(super) fn find(
     xl: Xl,
     action: &str,
 ) -> Result<String, AgentError> {
-    let in_file = || Config::read(&parameters.xmfile, xl.deadline).ok()?.value("name").map(str::to_owned);
+    let in_file =
+        || Config::read(&parameters.xmfile, xl.deadline).ok()?.settings.value("name").map(str::to_owned);
     let name = match (notes.read(Note::Name), parameters.name.clone().or_else(in_file)) {
         // A guest keeps the name that it was started with.
         (Some(old), Some(new)) if old != new && is_in_use(&old, xl)? => old,

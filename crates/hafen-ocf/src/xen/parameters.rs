@@ -8,7 +8,7 @@ use crate::PARAMETER;
 use crate::outcome::AgentError;
 use crate::values::{configured, parse_boolean, parse_number, parse_time};
 
-const RESERVED_MIB: u64 = 512;
+pub(super) const RESERVED_MIB: u64 = 512;
 
 /// The metadata describes them.
 pub(crate) struct Parameters {
@@ -52,7 +52,7 @@ impl Parameters {
         let resource = variable("OCF_RESOURCE_INSTANCE").unwrap_or_else(|| "default".to_owned());
         let mut reader = Reader { variable, fault: None };
         let xmfile = reader.text("xmfile").unwrap_or_default();
-        if !xmfile.starts_with('/') {
+        if !xmfile.starts_with('/') && (!xmfile.is_empty() || reader.text("name").is_none()) {
             reader.fault =
                 Some(configured("xmfile", &xmfile, "the absolute path of the guest's configuration file"));
         }

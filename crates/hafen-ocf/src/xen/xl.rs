@@ -115,7 +115,7 @@ impl Xl {
 }
 
 /// Whether the kernel proves that it is no Domain-0, so that this host cannot have guests.
-pub(super) fn is_no_xen_host() -> bool {
+pub(crate) fn is_no_xen_host() -> bool {
     // The variable is for tests.
     let sys = PathBuf::from(std::env::var_os("HAFEN_SYSFS").unwrap_or_else(|| "/sys".into()));
     match fs::read_to_string(sys.join("hypervisor/properties/features")) {

@@ -50,7 +50,11 @@ fn definitions(survey: &Survey, lines: &mut Lines) {
         if !facts.defined_twice.is_empty() {
             let what =
                 format!("`virsh start` on {host} can run a second copy of {}", names(&facts.defined_twice));
-            lines.warning(Topic::Machines, what, "Run `virsh undefine --keep-nvram --keep-tpm NAME` there");
+            lines.warning(
+                Topic::Machines,
+                what,
+                "Run `virsh undefine --keep-nvram --keep-tpm NAME` there. Shut a guest with a TPM down first",
+            );
         }
     }
 }

@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use hafen_cib::{Cib, Document};
 use hafen_client::Client;
-use hafen_vm::{VirtualMachine, VmAgent, virtual_machines};
+use hafen_vm::{VirtualMachine, VmAgent, XlConfig, virtual_machines};
 use serde::{Deserialize, Serialize};
 
-use super::conf_file::ConfFile;
 use super::{in_time, libvirtd};
 use crate::{Host, Paths, SetupError, disk};
 
@@ -19,20 +18,40 @@ const DAEMON_TIMEOUT: Duration = Duration::from_secs(10);
 pub struct Guest {
     pub(super) id: String,
     file: String,
+    /// The definition that the cluster keeps, packed. It counts before the file.
+    stored: Option<String>,
     is_xl: bool,
 }
 
 pub(super) fn of(cib: &Cib) -> Vec<Guest> {
     let guest = |machine: VirtualMachine| {
-        let file = cib.resource(&machine.id)?.instance_attribute(machine.agent.file_parameter()?)?.to_owned();
-        Some(Guest { id: machine.id, file, is_xl: matches!(machine.agent, VmAgent::Xen | VmAgent::HafenXen) })
+        let resource = cib.resource(&machine.id)?;
+        let stored = resource.meta(hafen_vm::DEFINITION).map(str::to_owned);
+        let file = resource
+            .instance_attribute(machine.agent.file_parameter()?)
+            .or(stored.as_ref().map(|_| ""))?
+            .to_owned();
+        Some(Guest {
+            id: machine.id,
+            file,
+            stored,
+            is_xl: matches!(machine.agent, VmAgent::Xen | VmAgent::HafenXen),
+        })
     };
     virtual_machines(cib).into_iter().filter_map(guest).collect()
 }
 
 impl Guest {
+    fn text(&self, paths: &Paths) -> Option<String> {
+        if let Some(packed) = &self.stored {
+            return hafen_vm::Guest::unpack(packed).ok().map(|guest| guest.text);
+        }
+        let bytes = hafen_cib::text::plain(disk::read(&paths.at(&self.file)).ok()?).ok()?;
+        Some(String::from_utf8_lossy(&bytes).into_owned())
+    }
+
     fn domain(&self, paths: &Paths) -> Option<Document> {
-        Document::parse_bytes(&hafen_cib::text::plain(disk::read(&paths.at(&self.file)).ok()?).ok()?).ok()
+        Document::parse(&self.text(paths)?).ok()
     }
 
     fn name(&self, paths: &Paths) -> Option<String> {
@@ -43,7 +62,7 @@ impl Guest {
     /// Whether its file is missing or unusable here.
     pub(super) fn lacks_definition(&self, paths: &Paths) -> bool {
         match self.is_xl {
-            true => !disk::read(&paths.at(&self.file)).is_ok_and(|bytes| !bytes.is_empty()),
+            true => self.text(paths).is_none_or(|text| text.is_empty()),
             false => self.name(paths).is_none(),
         }
     }
@@ -71,11 +90,7 @@ impl Guest {
     /// Whether it is a paravirtualised Xen guest.
     pub(super) fn is_pv(&self, paths: &Paths) -> bool {
         if self.is_xl {
-            // PV is xl's default on x86.
-            let is_pv = |file: ConfFile| {
-                file.get("type").map_or(file.get("builder") != Some("hvm"), |kind| kind == "pv")
-            };
-            return paths.at(&self.file).exists() && ConfFile::load(paths, &self.file).is_ok_and(is_pv);
+            return self.text(paths).is_some_and(|text| XlConfig::parse(&text).is_pv());
         }
         self.domain(paths).is_some_and(|domain| {
             let kind = domain.root().child("os").and_then(|os| os.child("type"));

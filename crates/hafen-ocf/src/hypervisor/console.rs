@@ -1,0 +1,73 @@
+//! The serial port and the screen of a guest that libvirt or xl runs here.
+
+use std::fs::{File, OpenOptions};
+use std::io::{self, Read, Write};
+use std::net::{IpAddr, Ipv4Addr, TcpStream};
+use std::os::fd::OwnedFd;
+use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::net::UnixStream;
+use std::sync::mpsc;
+use std::thread;
+
+use hafen_protocol::client::ConsoleKind;
+use rustix::fs::{FlockOperation, OFlags, flock};
+use rustix::termios::{OptionalActions, tcgetattr, tcsetattr};
+
+/// Where a hypervisor offers a console.
+pub(crate) enum Endpoint {
+    Terminal(String),
+    Socket(String),
+    /// An address of this host, and a port.
+    Port(Option<IpAddr>, u16),
+}
+
+pub(super) fn open(resource: &str, kind: ConsoleKind) -> Result<File, String> {
+    let endpoint = match crate::libvirt::admin::console(resource, kind)? {
+        Some(endpoint) => endpoint,
+        None => crate::xen::admin::console(resource, kind)?.ok_or_else(String::new)?,
+    };
+    connect(endpoint)
+        .map_err(|error| format!("cannot open the {} console of {resource}: {error}", kind.name()))
+}
+
+fn connect(endpoint: Endpoint) -> io::Result<File> {
+    Ok(match endpoint {
+        Endpoint::Socket(path) => OwnedFd::from(UnixStream::connect(path)?).into(),
+        Endpoint::Port(address, port) => {
+            let address = address.filter(|address| !address.is_unspecified());
+            let stream = TcpStream::connect((address.unwrap_or(Ipv4Addr::LOCALHOST.into()), port))?;
+            stream.set_nodelay(true)?;
+            OwnedFd::from(stream).into()
+        }
+        Endpoint::Terminal(path) => {
+            let flags = OFlags::NOCTTY.bits().cast_signed();
+            let terminal = OpenOptions::new().read(true).write(true).custom_flags(flags).open(path)?;
+            // Two readers would each get half of the output.
+            flock(&terminal, FlockOperation::NonBlockingLockExclusive)
+                .map_err(|_| io::Error::other("somebody else is using it"))?;
+            let mut settings = tcgetattr(&terminal)?;
+            settings.make_raw();
+            tcsetattr(&terminal, OptionalActions::Now, &settings)?;
+            terminal
+        }
+    })
+}
+
+/// Carries bytes both ways until one side ends.
+pub(super) fn carry(console: File, input: impl Read + Send + 'static, output: File) -> io::Result<()> {
+    let (ended, end) = mpsc::channel();
+    let ways: [(Box<dyn Read + Send>, File); 2] =
+        [(Box::new(input), console.try_clone()?), (Box::new(console), output)];
+    for (mut from, mut to) in ways {
+        let ended = ended.clone();
+        // Not `io::copy`: it would splice, and a terminal does not support that.
+        thread::spawn(move || {
+            let mut buffer = [0; 16 << 10];
+            while matches!(from.read(&mut buffer), Ok(length @ 1..) if to.write_all(&buffer[..length]).is_ok())
+            {
+            }
+            ended.send(()).ok()
+        });
+    }
+    end.recv().map_err(io::Error::other)
+}

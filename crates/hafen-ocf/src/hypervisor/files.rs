@@ -1,0 +1,180 @@
+//! The files that a session makes: disks, and marks by which hosts tell that they share a folder.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Read, Seek, SeekFrom};
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+
+use hafen_operations::hypervisor::NewFile;
+use hafen_vm::{Guest, Need, format_mib};
+use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
+use rustix::io::Errno;
+
+use crate::libvirt::admin::virsh;
+
+const SCRATCH_DIR: &str = "/run/hafen/hypervisor";
+const COPY_BYTES: usize = 1 << 20;
+
+/// A file that is removed when this is dropped.
+pub(crate) struct Scratch(pub(crate) PathBuf);
+
+impl Scratch {
+    /// A text for a tool that reads only files.
+    pub(crate) fn with(text: &str) -> Result<Self, String> {
+        let scratch = Self(Path::new(SCRATCH_DIR).join(std::process::id().to_string()));
+        hafen_sys::closed_folder(Path::new(SCRATCH_DIR))
+            .and_then(|()| fs::write(&scratch.0, text))
+            .map_err(|error| format!("cannot write to {SCRATCH_DIR}: {error}"))?;
+        Ok(scratch)
+    }
+
+    fn create(path: &Path) -> io::Result<(Self, File)> {
+        let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+        Ok((Self(path.to_owned()), file))
+    }
+}
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        let _ = fs::remove_file(&self.0);
+    }
+}
+
+/// The guest that a file defines.
+pub(crate) fn definition(path: &Path) -> Option<Guest> {
+    Guest::read(File::open(Some(path).filter(|path| path.is_file())?).ok()?).ok()
+}
+
+/// Where a path or libvirt's `POOL/VOLUME` leads.
+pub(crate) fn real(path: &str) -> io::Result<PathBuf> {
+    match path.split_once('/').filter(|(pool, _)| !pool.is_empty() && !pool.contains(':')) {
+        Some((pool, volume)) => {
+            let found = virsh(&["vol-path", "--pool", pool, "--vol", volume]);
+            fs::canonicalize(found.map_err(|_| io::ErrorKind::NotFound)?.trim())
+        }
+        None if path.starts_with('/') => fs::canonicalize(path),
+        None => Err(io::ErrorKind::NotFound.into()),
+    }
+}
+
+/// The folder that gets the marks for a path. A device has none.
+pub(super) fn marked_folder(real: &Path) -> Option<&Path> {
+    if real.is_dir() { Some(real) } else { real.parent().filter(|_| real.is_file()) }
+}
+
+pub(super) fn remove(path: &str) -> Result<(), String> {
+    let removed = match fs::symlink_metadata(path) {
+        Ok(found) if !found.is_file() => Err(io::Error::other("it is not a regular file")),
+        _ => fs::remove_file(path),
+    };
+    removed.map_err(|error| format!("cannot delete {path}: {error}"))
+}
+
+#[derive(Default)]
+pub(super) struct Files {
+    /// This host's mark in each folder, or why it could not be made.
+    marks: BTreeMap<PathBuf, io::Result<Scratch>>,
+    made: Vec<Scratch>,
+}
+
+impl Files {
+    pub(super) fn mark(&mut self, needs: &[Need], name: &str) -> Result<(), String> {
+        if !name.starts_with(".hafen-") || name.contains('/') {
+            return Err(format!("'{name}' is not the name of a mark"));
+        }
+        self.marks.clear();
+        for need in needs {
+            if let Need::Path(role, path) = need
+                && role.is_written()
+                && let Some(folder) = real(path).ok().as_deref().and_then(marked_folder)
+            {
+                let mark = || Scratch::create(&folder.join(name)).map(|(mark, _)| mark);
+                self.marks.entry(folder.to_owned()).or_insert_with(mark);
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn why_unmarked(&self, folder: &Path) -> Option<&io::Error> {
+        self.marks.get(folder)?.as_ref().err()
+    }
+
+    pub(super) fn make(&mut self, wanted: &NewFile) -> Result<(), String> {
+        let path = &wanted.path;
+        let (scratch, file) = Scratch::create(path.as_ref()).map_err(|error| match error.kind() {
+            io::ErrorKind::AlreadyExists => {
+                format!("{path} exists already. Delete it, or choose another name")
+            }
+            _ => format!("cannot create {path}: {error}"),
+        })?;
+        fill(&file, wanted).map_err(|error| format!("cannot write {path}: {error}"))?;
+        self.made.push(scratch);
+        Ok(())
+    }
+
+    pub(super) fn keep(&mut self) {
+        self.made.drain(..).for_each(std::mem::forget);
+    }
+}
+
+fn fill(file: &File, wanted: &NewFile) -> io::Result<()> {
+    let unreadable = |error| io::Error::other(format!("its original cannot be read: {error}"));
+    let mut original = wanted.original.as_ref().map(File::open).transpose().map_err(unreadable)?;
+    // A device has no length in its metadata.
+    let bytes = original.as_mut().map_or(Ok(wanted.mib << 20), |one| one.seek(SeekFrom::End(0)))?;
+    if !wanted.is_thin && bytes > 0 {
+        let room = fstatvfs(file)?;
+        let free = room.f_bavail.saturating_mul(room.f_frsize);
+        if free < bytes {
+            let [needed, free] = [bytes.div_ceil(1 << 20), free >> 20].map(format_mib);
+            return Err(io::Error::other(format!("it needs {needed}, and {free} are free")));
+        }
+        match fallocate(file, FallocateFlags::empty(), 0, bytes) {
+            Ok(()) | Err(Errno::OPNOTSUPP) => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    file.set_len(bytes)?;
+    if let Some(mut original) = original {
+        original.rewind()?;
+        let (mut block, zeros) = (vec![0; COPY_BYTES], vec![0; COPY_BYTES]);
+        for at in (0..bytes).step_by(COPY_BYTES) {
+            let block = &mut block[..(bytes - at).min(COPY_BYTES as u64) as usize];
+            original.read_exact(block).map_err(unreadable)?;
+            if *block != zeros[..block.len()] {
+                file.write_all_at(block, at)?;
+            }
+        }
+    }
+    file.sync_all()?;
+    Path::new(&wanted.path).parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn new_file(path: &Path, mib: u64, original: Option<&Path>) -> NewFile {
+        let text = |path: &Path| path.display().to_string();
+        NewFile { path: text(path), mib, original: original.map(text), is_thin: false }
+    }
+
+    #[test]
+    fn only_files_that_are_kept_outlive_the_session() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let [original, copy, unkept] = ["a", "b", "c"].map(|name| folder.path().join(name));
+        let content = [vec![0; COPY_BYTES], b"end".to_vec()].concat();
+        fs::write(&original, &content).expect("written");
+        let mut files = Files::default();
+        files.make(&new_file(&copy, 0, Some(&original))).expect("copied");
+        files.keep();
+        assert!(files.make(&new_file(&copy, 1, None)).is_err_and(|why| why.contains("exists already")));
+        assert!(
+            files.make(&new_file(&unkept, u32::MAX.into(), None)).is_err_and(|why| why.contains("are free"))
+        );
+        files.make(&new_file(&unkept, 1, None)).expect("made");
+        drop(files);
+        assert!(fs::read(copy).expect("kept") == content && !unkept.exists());
+    }
+}

@@ -1,0 +1,189 @@
+//! What `hafen vm` asks of libvirt: its guests, their definitions and their consoles.
+
+use std::fs;
+use std::process::Command;
+
+use hafen_cib::xml::escaped_value;
+use hafen_cib::{Document, Element};
+use hafen_operations::hypervisor::{Found, identities};
+use hafen_protocol::client::ConsoleKind;
+use hafen_vm::{Guest, Hypervisor, keeping_tpm_state};
+
+use super::client::{Client, Domain, SOCKET, XML_DEFINED, XML_LIVE, XML_MIGRATABLE};
+use super::identity::Identity;
+use super::parameters::Driver;
+use super::state::State;
+use super::wire::CallError;
+use crate::hypervisor::console::Endpoint;
+use crate::hypervisor::deadline;
+use crate::program;
+use crate::xen::xl::is_no_xen_host;
+
+/// Before the process id in the name of a domain that is defined only for a moment, to have libvirt check it.
+const TRIAL: &str = "hafen-trial-";
+
+impl From<CallError> for String {
+    fn from(error: CallError) -> Self {
+        error.to_string()
+    }
+}
+
+/// For questions that are rare.
+pub(crate) fn virsh(words: &[&str]) -> Result<String, String> {
+    let driver = if is_no_xen_host() { Driver::Qemu } else { Driver::Xen };
+    program::run(
+        Command::new("virsh").env("LC_ALL", "C").args(["-q", "-c", driver.uri()]).args(words),
+        deadline(),
+    )
+}
+
+pub(crate) struct Libvirt(Client);
+
+/// The drivers that libvirt has here. An error: it may have guests and does not tell.
+pub(crate) fn connections() -> Result<Vec<(Hypervisor, Libvirt)>, String> {
+    if !fs::exists(SOCKET).unwrap_or(true) && !super::qemu::has_records() {
+        return Ok(Vec::new());
+    }
+    let mut all = Vec::new();
+    let xen = (!is_no_xen_host()).then_some((Hypervisor::LibvirtXen, Driver::Xen));
+    for (hypervisor, driver) in [(Hypervisor::Kvm, Driver::Qemu)].into_iter().chain(xen) {
+        match Client::open(driver.uri(), deadline()) {
+            Ok(client) => all.push((hypervisor, Libvirt(client))),
+            // That driver is not installed.
+            Err(CallError::Refused { .. }) if driver == Driver::Xen || !super::qemu::has_records() => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(all)
+}
+
+impl Libvirt {
+    pub(crate) fn of(guest: &Guest) -> Result<Self, String> {
+        let driver = if guest.hypervisor == Hypervisor::Kvm { Driver::Qemu } else { Driver::Xen };
+        Ok(Self(Client::open(driver.uri(), deadline())?))
+    }
+
+    fn find(&mut self, name: &str) -> Result<Option<Domain>, String> {
+        Ok(self.0.find(&Identity { name: name.to_owned(), uuid: None })?)
+    }
+
+    /// The XML of a domain that runs.
+    fn live_xml(&mut self, domain: &Domain, flags: u32) -> Result<Option<String>, String> {
+        match self.0.state(domain)?.map(State::of) {
+            None | Some(State::Off) => Ok(None),
+            Some(_) => Ok(self.0.xml(domain, flags)?),
+        }
+    }
+
+    pub(crate) fn running(&mut self, name: &str) -> Result<Option<Guest>, String> {
+        let Some(domain) = self.find(name)? else { return Ok(None) };
+        self.live_xml(&domain, XML_MIGRATABLE)?.as_deref().map(Guest::parse).transpose()
+    }
+
+    pub(crate) fn guests(&mut self) -> Result<Vec<Found>, String> {
+        let mut all = Vec::new();
+        for domain in self.0.all()?.into_iter().filter(|domain| domain.name != "Domain-0") {
+            if let Some(pid) = domain.name.strip_prefix(TRIAL) {
+                if !pid.parse().is_ok_and(hafen_sys::is_running) {
+                    // A session that was killed has left it. Another one may be removing it too.
+                    let _ = self.0.undefine(&domain);
+                }
+            } else if let Some(defined) = self.0.xml(&domain, XML_DEFINED)? {
+                let live = self.live_xml(&domain, XML_MIGRATABLE)?;
+                let defined = Guest::parse(&defined);
+                let obstacle = match &defined {
+                    Ok(_) => self.obstacle(&domain, live.as_deref()),
+                    Err(why) => Some(format!("cannot be read: {why}")),
+                };
+                all.push(Found {
+                    is_running: live.is_some(),
+                    defined: defined.ok(),
+                    live: live.and_then(|xml| Guest::parse(&xml).ok()),
+                    file: None,
+                    obstacle,
+                    name: domain.name,
+                });
+            }
+        }
+        Ok(all)
+    }
+
+    fn obstacle(&mut self, domain: &Domain, live: Option<&str>) -> Option<String> {
+        let why = if self.0.has_saved_state(domain) {
+            "is saved to this host's disk. Start it first"
+        } else if self.0.has_snapshots(domain) {
+            "has snapshots that only this host knows of. Remove them with `virsh snapshot-delete`; with --metadata they stay in the image"
+        } else if live.and_then(keeping_tpm_state).is_some() {
+            "has a TPM whose state libvirt would delete at the next stop. Shut it down for the import"
+        } else {
+            return None;
+        };
+        Some(why.to_owned())
+    }
+
+    /// The definition as libvirt stores it. libvirt has no call that only checks one.
+    pub(crate) fn complete(&mut self, guest: &Guest, is_strict: bool) -> Result<Guest, String> {
+        let name = format!("{TRIAL}{}", std::process::id());
+        let trial = guest.renamed(&name, &identities().uuid())?;
+        let trial = keeping_tpm_state(&trial).unwrap_or(trial);
+        let domain =
+            self.0.define(&trial, is_strict).map_err(|error| format!("libvirt refuses it: {error}"))?;
+        let xml = self.0.xml(&domain, XML_DEFINED);
+        self.0.undefine(&domain)?;
+        // The name is also in the paths that libvirt has chosen.
+        let xml = xml?.ok_or("libvirt has lost the definition")?.replace(&name, &escaped_value(&guest.name));
+        let uuid = guest.uuid.clone().unwrap_or_else(|| identities().uuid());
+        Guest::parse(&Guest::parse(&xml)?.renamed(&guest.name, &uuid)?)
+    }
+
+    pub(crate) fn balloon(&mut self, guest: &Guest) -> Result<(), String> {
+        let domain = self.find(&guest.name)?.ok_or("it is not here any more")?;
+        Ok(self.0.set_memory(&domain, guest.sizes.memory_mib << 10)?)
+    }
+
+    /// A guest that runs goes on.
+    pub(crate) fn release(&mut self, guest: &Guest) -> Result<(), String> {
+        let Some(domain) = self.find(&guest.name)? else { return Ok(()) };
+        self.0.disable_autostart(&domain)?;
+        Ok(self.0.undefine(&domain)?)
+    }
+}
+
+/// The console of a resource, if it is a guest of libvirt here.
+pub(crate) fn console(resource: &str, kind: ConsoleKind) -> Result<Option<Endpoint>, String> {
+    let Some(identity) = Identity::noted(resource) else { return Ok(None) };
+    for (_, mut libvirt) in connections()? {
+        let Some(domain) = libvirt.0.find(&identity)? else { continue };
+        let Some(xml) = libvirt.live_xml(&domain, XML_LIVE)? else { continue };
+        let document = Document::parse(&xml).map_err(|error| error.to_string())?;
+        let mut devices = document.root().children_named("devices").flat_map(Element::children);
+        let (found, device) = match kind {
+            ConsoleKind::Serial => (devices.find_map(serial_port), "<serial type='pty'/>"),
+            ConsoleKind::Screen => (devices.find_map(screen), "<graphics type='vnc'/>"),
+        };
+        let missing = || {
+            format!("{resource} has no {device}. Add it with `hafen vm edit {resource}`, then restart the VM")
+        };
+        return found.map(Some).ok_or_else(missing);
+    }
+    Ok(None)
+}
+
+fn serial_port(device: Element<'_>) -> Option<Endpoint> {
+    let source = device.child("source").filter(|_| matches!(device.name(), "serial" | "console"))?;
+    let path = source.attribute("path")?.to_owned();
+    match device.attribute("type")? {
+        "pty" => Some(Endpoint::Terminal(path)),
+        "unix" if source.attribute("mode") == Some("bind") => Some(Endpoint::Socket(path)),
+        _ => None,
+    }
+}
+
+fn screen(device: Element<'_>) -> Option<Endpoint> {
+    let device =
+        Some(device).filter(|one| one.name() == "graphics" && one.attribute("type") == Some("vnc"))?;
+    let listen = |name| device.child("listen")?.attribute(name);
+    let socket = listen("socket").map(|path| Endpoint::Socket(path.to_owned()));
+    let address = listen("address").and_then(|address| address.parse().ok());
+    socket.or_else(|| Some(Endpoint::Port(address, device.attribute("port")?.parse().ok()?)))
+}

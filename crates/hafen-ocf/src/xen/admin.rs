@@ -1,0 +1,181 @@
+//! What `hafen vm` asks of `xl`: its guests, their files and their consoles.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use hafen_operations::hypervisor::{Facts, Found};
+use hafen_protocol::client::ConsoleKind;
+use hafen_vm::{Guest, Hypervisor, XlConfig};
+use serde_json::Value;
+
+use super::guest::base_name;
+use super::notes::{Note, Notes};
+use super::parameters::{RESERVED_MIB, parse_name};
+use super::watchers::Watcher;
+use super::xl::{Domain, Xl, is_no_xen_host};
+use crate::hypervisor::console::Endpoint;
+use crate::hypervisor::{Scratch, deadline, definition};
+use crate::outcome::AgentError;
+use crate::program;
+
+/// What is in here starts at boot.
+const AUTO_FOLDER: &str = "/etc/xen/auto";
+const FOLDERS: [&str; 3] = [AUTO_FOLDER, "/etc/xen/vm", "/etc/xen"];
+/// The ends of the names of files that are old copies.
+const COPIES: [&str; 8] = ["~", ".bak", ".old", ".orig", ".save", ".dpkg-old", ".dpkg-dist", RELEASED];
+const RELEASED: &str = ".before-hafen";
+
+impl From<AgentError> for String {
+    fn from(error: AgentError) -> Self {
+        error.reason
+    }
+}
+
+fn xl() -> Xl {
+    Xl { deadline: deadline() }
+}
+
+/// Nothing on a host without Xen.
+pub(crate) fn facts() -> Result<Option<Facts>, String> {
+    if is_no_xen_host() {
+        return Ok(None);
+    }
+    let info = xl().info()?;
+    let number = |key| info.value(key).parse::<u64>().unwrap_or(0);
+    // Without that option `xl` takes what it needs from Domain-0.
+    let is_fixed = info.value("xen_commandline").contains("dom0_mem=");
+    let all = Domain::table(&xl().run("list", &[])?).unwrap_or_default();
+    let own_mib = all.iter().find(|one| one.id == 0 && is_fixed).map_or(RESERVED_MIB, |one| one.memory_mib);
+    Ok(Some(Facts {
+        memory_mib: number("total_memory").saturating_sub(own_mib),
+        cpus: number("nr_cpus"),
+        hypervisors: vec![Hypervisor::Xl],
+        has_hardware: info.value("virt_caps").split_whitespace().any(|word| word == "hvm"),
+        migrates_pv: info.can_migrate_pv(),
+    }))
+}
+
+fn files_in(folder: &str) -> impl Iterator<Item = PathBuf> {
+    let is_in_use =
+        |name: &str| !name.starts_with("xlexample") && !COPIES.iter().any(|end| name.ends_with(end));
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    entries.filter(move |entry| is_in_use(&entry.file_name().to_string_lossy())).map(|entry| entry.path())
+}
+
+/// A file of a CPU pool has a name too.
+fn guest_in(path: &Path) -> Option<Guest> {
+    let boots = |text| {
+        ["disk", "kernel", "bootloader", "vif"].iter().any(|key| XlConfig::parse(text).value(key).is_some())
+    };
+    let guest = definition(path)?;
+    (guest.hypervisor == Hypervisor::Xl && boots(&guest.text)).then_some(guest)
+}
+
+pub(crate) fn guests() -> Result<Vec<Found>, String> {
+    if is_no_xen_host() {
+        return Ok(Vec::new());
+    }
+    let domains = xl().guests()?;
+    let started: Vec<(PathBuf, Guest)> = Watcher::all()?
+        .iter()
+        .filter_map(Watcher::file)
+        .filter_map(|path| Some((path.clone(), guest_in(&path)?)))
+        .collect();
+    let in_folders =
+        FOLDERS.into_iter().flat_map(files_in).filter_map(|path| Some((path.clone(), guest_in(&path)?)));
+    // The file that a guest was started from counts before others with its name.
+    let mut files: Vec<_> =
+        in_folders.filter(|(_, one)| started.iter().all(|(_, other)| other.name != one.name)).collect();
+    files.extend(started);
+    let running = domains.iter().map(|domain| base_name(&domain.name));
+    let names: BTreeSet<&str> = running.chain(files.iter().map(|(_, guest)| guest.name.as_str())).collect();
+    let found = |name: &str| {
+        let mut own = files.iter().filter(|(_, guest)| guest.name == name);
+        let first = own.next();
+        let domain = domains.iter().find(|domain| base_name(&domain.name) == name);
+        let obstacle = first.and_then(|(path, guest)| {
+            let (other, _) = own.find(|(_, other)| other.text != guest.text)?;
+            Some(format!("is defined in both {} and {}. Remove one", path.display(), other.display()))
+        });
+        Found {
+            name: name.to_owned(),
+            is_running: domain.is_some(),
+            defined: first.map(|(_, guest)| guest.clone()),
+            live: first.zip(domain).and_then(|((_, guest), domain)| with_live_disks(guest, domain).ok()),
+            file: None,
+            obstacle,
+        }
+    };
+    Ok(names.into_iter().map(found).collect())
+}
+
+fn with_live_disks(guest: &Guest, domain: &Domain) -> Result<Guest, String> {
+    let specification = |disk: &Value| {
+        let text = |key: &str| disk[key].as_str().filter(|text| !text.is_empty());
+        let access = if disk["readwrite"] == 1 { "rw" } else { "ro" };
+        let kind = if disk["is_cdrom"] == 1 { "devtype=cdrom," } else { "" };
+        let script = text("script").map(|script| format!("script={script},")).unwrap_or_default();
+        let (name, format, path) = (text("vdev")?, text("format").unwrap_or("raw"), text("pdev_path")?);
+        Some(format!("vdev={name},format={format},access={access},{kind}{script}target={path}"))
+    };
+    let config = xl().config(domain)?;
+    guest.with_xl_disks(
+        &config["disks"].as_array().into_iter().flatten().filter_map(specification).collect::<Vec<_>>(),
+    )
+}
+
+fn find(name: &str) -> Result<Option<Domain>, String> {
+    Ok(xl().guests()?.into_iter().find(|domain| domain.name == name))
+}
+
+/// The definition with the disks that the guest runs with.
+pub(crate) fn running(guest: &Guest) -> Result<Option<Guest>, String> {
+    find(&guest.name)?.map(|domain| with_live_disks(guest, &domain)).transpose()
+}
+
+pub(crate) fn check(guest: &Guest) -> Result<(), String> {
+    parse_name("name", &guest.name)?;
+    let file = Scratch::with(&guest.text)?;
+    Ok(xl().run("create", &["--dryrun", "--quiet", &file.0.to_string_lossy()]).map(drop)?)
+}
+
+pub(crate) fn balloon(guest: &Guest) -> Result<(), String> {
+    let domain = find(&guest.name)?.ok_or("it is not here any more")?;
+    Ok(xl().on(&domain, "mem-set", &[&format!("{}m", guest.sizes.memory_mib)])?)
+}
+
+/// Takes the guest's file out of the folder of those that start at boot.
+pub(crate) fn release(guest: &Guest) -> Result<(), String> {
+    for path in files_in(AUTO_FOLDER).filter(|path| guest_in(path).is_some_and(|one| one.name == guest.name))
+    {
+        let aside = format!("/etc/xen/{}{RELEASED}", guest.id());
+        let done = if path.is_symlink() { fs::remove_file(&path) } else { fs::rename(&path, aside) };
+        done.map_err(|error| format!("cannot remove {}: {error}", path.display()))?;
+    }
+    Ok(())
+}
+
+/// The console of a resource, if it is a guest of xl here.
+pub(crate) fn console(resource: &str, kind: ConsoleKind) -> Result<Option<Endpoint>, String> {
+    let Some(name) = Notes::of(resource).read(Note::Name) else { return Ok(None) };
+    let Some(domain) = find(&name)? else { return Ok(None) };
+    let read = |key: &str| {
+        let text = program::run(
+            Command::new("xenstore-read").arg(format!("/local/domain/{}/{key}", domain.id)),
+            deadline(),
+        );
+        text.ok().map(|text| text.trim().to_owned())
+    };
+    let found = match kind {
+        ConsoleKind::Serial => read("serial/0/tty").or_else(|| read("console/tty")).map(Endpoint::Terminal),
+        ConsoleKind::Screen => {
+            let address = read("console/vnc-listen").and_then(|address| address.parse().ok());
+            read("console/vnc-port").and_then(|port| Some(Endpoint::Port(address, port.parse().ok()?)))
+        }
+    };
+    found.map(Some).ok_or_else(|| {
+        format!("{resource} has no {} console. Add one with `hafen vm edit {resource}`", kind.name())
+    })
+}

@@ -1,0 +1,151 @@
+//! The life of guests whose definitions the cluster keeps. Each change is first [`Prepared`], which changes nothing, and then carried out.
+
+mod change;
+mod create;
+mod delete;
+mod hosts;
+mod import;
+mod resource;
+mod ties;
+
+use hafen_cib::Cib;
+use hafen_client::Waiting;
+use hafen_scheduler::{Preview, preview};
+use hafen_vm::{Guest, virtual_machine, virtual_machines};
+
+pub use change::Resize;
+pub use create::{DiskWish, NewGuest, Storage};
+pub(crate) use hosts::Hosts;
+pub use import::Import;
+
+use crate::cluster::now;
+use crate::hypervisor::{NewFile, Question};
+use crate::{Cluster, Failure, merged, reconfigured};
+
+/// A change that all hosts were asked about.
+pub struct Prepared {
+    /// What will be done, and what to know about it.
+    pub lines: Vec<String>,
+    /// What the cluster will do then.
+    pub preview: Preview,
+    /// The guests that are left out, with causes and fixes.
+    pub refused: Vec<String>,
+    base: Cib,
+    work: Cib,
+    hosts: Hosts,
+    /// The definitions that are stored, by resource.
+    guests: Vec<(String, Guest)>,
+    /// What is made before the change, and by which host.
+    files: Option<(String, Vec<NewFile>)>,
+    /// The resource whose disks are copied.
+    original: Option<String>,
+    /// What hosts do after the change, and what it means if that fails.
+    afterwards: Vec<(String, Question, String)>,
+}
+
+impl Prepared {
+    /// Whether it changes nothing.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.base == self.work && self.afterwards.is_empty()
+    }
+}
+
+fn refuse<T>(why: impl Into<String>) -> Result<T, Failure> {
+    Err(Failure::Machine(why.into()))
+}
+
+fn stored(cib: &Cib, vm: &str) -> Result<Guest, Failure> {
+    virtual_machine(cib, vm).ok_or_else(|| Failure::NoSuchResource(vm.to_owned()))?;
+    let missing = || {
+        Err(format!("the cluster does not keep the definition of {vm}. `hafen vm import {vm}` changes that"))
+    };
+    Guest::stored(cib, vm).unwrap_or_else(missing).map_err(Failure::Machine)
+}
+
+fn all_stored(cib: &Cib) -> impl Iterator<Item = (String, Guest)> {
+    virtual_machines(cib)
+        .into_iter()
+        .filter_map(|vm| Guest::stored(cib, &vm.id)?.ok().map(|guest| (vm.id, guest)))
+}
+
+impl Cluster {
+    fn prepare(&mut self) -> Result<Prepared, Failure> {
+        let base = self.cib(false)?;
+        Ok(Prepared {
+            hosts: Hosts::survey(self, &base)?,
+            work: base.clone(),
+            base,
+            lines: Vec::new(),
+            preview: Preview::default(),
+            refused: Vec::new(),
+            guests: Vec::new(),
+            files: None,
+            original: None,
+            afterwards: Vec::new(),
+        })
+    }
+
+    /// Adds the sizes of the hosts and the preview.
+    fn foresee(&mut self, mut change: Prepared) -> Result<Prepared, Failure> {
+        if change.guests.is_empty() {
+            return Ok(change);
+        }
+        let live = self.cib(true)?;
+        change.count_capacity(&live);
+        change.preview = preview(&live, &change.as_probed(reconfigured(&live, &change.work)), now());
+        crate::capacity::admit(self.running()?, &change.base, &change.work)?;
+        let skipped = change.hosts.absent.iter().map(|why| format!("Not checked: {why}"));
+        change.lines.extend(skipped);
+        Ok(change)
+    }
+
+    /// Makes the files and the change, all or nothing. Returns what failed afterwards.
+    pub fn carry_out_prepared(&mut self, mut change: Prepared) -> Result<Vec<String>, Failure> {
+        let (home, files) = change.files.take().unwrap_or_default();
+        let mut made = Vec::new();
+        let making = files.into_iter().try_for_each(|file| {
+            let (_waiting, path) =
+                (Waiting::new(format!("{home} to write {}", file.path)), file.path.clone());
+            change.hosts.ask(&home, &Question::Make(file)).map(|()| made.push(path))
+        });
+        let kept = making
+            .and_then(|()| if made.is_empty() { Ok(()) } else { change.hosts.ask(&home, &Question::Keep) });
+        match kept.and_then(|()| self.commit_guests(&change)) {
+            Ok(()) => {}
+            // The change may count, and then the guest needs its disks.
+            Err(Failure::Daemon(error))
+                if !matches!(error.kind(), "no-quorum" | "invalid" | "permission") =>
+            {
+                return Err(error.into());
+            }
+            Err(failure) => {
+                made.into_iter()
+                    .for_each(|path| drop(change.hosts.ask::<()>(&home, &Question::Remove(path))));
+                return Err(failure);
+            }
+        }
+        let failed = change.afterwards.iter().filter_map(|(host, question, meaning)| {
+            change.hosts.ask::<()>(host, question).err().map(|why| format!("{meaning} ({why})"))
+        });
+        Ok(failed.collect())
+    }
+
+    fn commit_guests(&mut self, change: &Prepared) -> Result<(), Failure> {
+        self.change_unasked(|cib| {
+            if let Some(vm) =
+                change.original.as_ref().filter(|vm| virtual_machine(cib, vm).is_some_and(|vm| vm.should_run))
+            {
+                return refuse(format!("{vm} was started while its disks were copied"));
+            }
+            for (other, theirs) in all_stored(cib).filter(|(id, _)| change.work.resource(id).is_none()) {
+                if let Some(what) =
+                    change.guests.iter().find_map(|(_, guest)| guest.clash(&theirs, str::to_owned))
+                {
+                    return refuse(format!("{other} was added meanwhile, and has {what}"));
+                }
+            }
+            merged(&change.base, &change.work, cib).map_err(Failure::Conflicts)
+        })
+    }
+}

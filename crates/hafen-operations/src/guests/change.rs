@@ -1,0 +1,190 @@
+//! Reading and changing a definition. No change restarts the guest.
+
+use hafen_protocol::client::ChangeRecord;
+use hafen_scheduler::GUESTS_DIFFER;
+use hafen_vm::{Guest, Hypervisor, Sizes};
+
+use super::create::sizes_in_words;
+use super::{Prepared, refuse, stored};
+use crate::history::state_before;
+use crate::hypervisor::{Question, Session};
+use crate::{Cluster, Failure, Transient};
+
+/// So many letters tell how one guest differs.
+const DIFFERENCE_LETTERS_MAXIMUM: usize = 400;
+
+/// New sizes; the others stay.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Resize {
+    /// Its memory.
+    pub memory_mib: Option<u64>,
+    /// How far that can grow while it runs.
+    pub max_memory_mib: Option<u64>,
+    /// Its virtual CPUs.
+    pub cpus: Option<u64>,
+}
+
+impl Prepared {
+    /// Has the hypervisor check a definition, and fill in what must stay the same at each start: MAC and PCI addresses, the machine type.
+    pub(super) fn complete(
+        &mut self,
+        host: &str,
+        mut guest: Guest,
+        is_strict: bool,
+    ) -> Result<Guest, Failure> {
+        if let Some(uuid) = guest.uuid.as_ref().filter(|_| guest.hypervisor != Hypervisor::Xl) {
+            guest.text = guest.renamed(&guest.name, uuid).map_err(Failure::Machine)?;
+        }
+        self.hosts.ask(host, &Question::Complete(guest, is_strict))
+    }
+
+    /// Where a stopped guest is at home: on those of these hosts, or of all, that it is not kept off.
+    pub(super) fn homes(&self, id: &str, holders: &[String]) -> Vec<String> {
+        let all = self
+            .hosts
+            .all
+            .iter()
+            .map(|host| host.name().to_owned())
+            .filter(|host| holders.is_empty() || holders.contains(host));
+        all.filter(|host| self.base.document().by_id(&format!("{id}-unfit-{host}")).is_none()).collect()
+    }
+
+    /// Stores a new definition. Returns it as it was completed.
+    fn redefine(
+        &mut self,
+        vm: &str,
+        mut new: Guest,
+        is_strict: bool,
+        restrict: bool,
+    ) -> Result<Guest, Failure> {
+        let old = stored(&self.base, vm)?;
+        new.uuid = new.uuid.or(old.uuid.clone());
+        if (&new.name, new.hypervisor) != (&old.name, old.hypervisor)
+            || old.uuid.is_some() && new.uuid != old.uuid
+        {
+            return refuse(
+                "the name, the UUID and the hypervisor of a VM cannot change. `hafen vm clone` makes a new VM",
+            );
+        }
+        let running = self.hosts.running(&old.name)?;
+        let homes = running.as_ref().map_or_else(|| self.homes(vm, &[]), |(host, _)| vec![host.clone()]);
+        let fit = self.hosts.fit(&self.base, new.hypervisor, &new.needs, &homes)?;
+        let new = self.complete(&fit.home, new, is_strict)?;
+        self.judge(vm, &new, &fit, restrict)?;
+        self.lines.push(format!("Change the definition of {vm}. It has {}.", sizes_in_words(&new)));
+        let pending = running.and_then(|(_, found)| new.against(&found.live?));
+        self.lines.extend(pending.map(|how| format!("  At its next start it will {how}.")));
+        self.store(vm, new.clone(), &fit);
+        Ok(new)
+    }
+}
+
+impl Cluster {
+    /// What a guest starts from.
+    pub fn definition(&mut self, vm: &str) -> Result<Guest, Failure> {
+        stored(&self.cib(false)?, vm)
+    }
+
+    /// The changes of a definition that are on record, the newest first, each with the text before and after.
+    pub fn definition_history(&mut self, vm: &str) -> Result<Vec<(ChangeRecord, String, String)>, Failure> {
+        let (records, mut cib) = self.records()?;
+        let (mut after, mut found) = (stored(&cib, vm)?.text, Vec::new());
+        for record in records {
+            let Some(earlier) = state_before(cib, &record) else { break };
+            let before = stored(&earlier, vm).unwrap_or_default().text;
+            if before != after {
+                found.push((record, before.clone(), after));
+            }
+            (cib, after) = (earlier, before);
+        }
+        Ok(found)
+    }
+
+    /// Prepares a new definition that was made from `old`.
+    pub fn prepare_edit(
+        &mut self,
+        vm: &str,
+        old: &Guest,
+        new: Guest,
+        restrict: bool,
+    ) -> Result<Prepared, Failure> {
+        let mut change = self.prepare()?;
+        if stored(&change.base, vm)? != *old {
+            return Err(Failure::Outdated);
+        }
+        change.redefine(vm, new, true, restrict)?;
+        self.foresee(change)
+    }
+
+    /// Prepares other sizes. The memory changes at once, up to the maximum that the guest was started with.
+    pub fn prepare_resize(&mut self, vm: &str, wish: Resize, restrict: bool) -> Result<Prepared, Failure> {
+        let mut change = self.prepare()?;
+        let old = stored(&change.base, vm)?;
+        let sizes = Sizes {
+            memory_mib: wish.memory_mib.unwrap_or(old.sizes.memory_mib),
+            max_memory_mib: wish.max_memory_mib.unwrap_or(old.sizes.max_memory_mib),
+            cpus: wish.cpus.unwrap_or(old.sizes.cpus),
+        };
+        let new = change.redefine(vm, old.resized(sizes).map_err(Failure::Machine)?, false, restrict)?;
+        if new.sizes != sizes {
+            return refuse(format!(
+                "the size of {vm} follows from its NUMA cells. Change them with `hafen vm edit {vm}`"
+            ));
+        }
+        if let Some((host, found)) = change.hosts.running(&old.name)?.filter(|_| wish.memory_mib.is_some()) {
+            let fits = sizes.memory_mib <= found.live.unwrap_or(old).sizes.max_memory_mib;
+            change.lines.push(format!(
+                "  Its memory changes {}.",
+                if fits { "now, if it has a balloon driver" } else { "at its next start" }
+            ));
+            change.afterwards.extend(fits.then(|| {
+                (host, Question::Balloon(new), format!("the memory of {vm} changes only at its next start"))
+            }));
+        }
+        self.foresee(change)
+    }
+
+    /// Prepares to take the hardware of a running guest into its definition.
+    pub fn prepare_accept(&mut self, vm: &str, restrict: bool) -> Result<Prepared, Failure> {
+        let mut change = self.prepare()?;
+        let old = stored(&change.base, vm)?;
+        let Some((host, _)) = change.hosts.running(&old.name)? else {
+            change.hosts.must_be_complete()?;
+            return refuse(format!("{vm} is not running"));
+        };
+        let live: Guest = change.hosts.ask(&host, &Question::Live(old.clone()))?;
+        let how = change.redefine(vm, live, false, restrict)?.against(&old);
+        change.lines.extend(how.map(|how| format!("  The definition will {how}.")));
+        self.foresee(change)
+    }
+
+    /// Tells the cluster how the guests on a host differ from their packed definitions, unless `told` says the same.
+    pub fn report_differences(
+        &mut self,
+        host: &str,
+        running: &[(String, String)],
+        told: &str,
+    ) -> Result<(), Failure> {
+        let (ids, guests): (Vec<_>, Vec<_>) =
+            running.iter().filter_map(|(id, packed)| Some((id, Guest::unpack(packed).ok()?))).unzip();
+        let found: Vec<Option<String>> =
+            Session::open(self.running()?, host)?.ask(&Question::Differences(guests))?;
+        let short = |how: String| {
+            how.chars().filter(|sign| !sign.is_control()).take(DIFFERENCE_LETTERS_MAXIMUM).collect::<String>()
+        };
+        let text = ids
+            .iter()
+            .zip(found)
+            .filter_map(|(id, how)| Some(format!("{id} {}", short(how?))))
+            .collect::<Vec<_>>()
+            .join("\n");
+        if text == told {
+            return Ok(());
+        }
+        self.set_transient(&Transient {
+            name: GUESTS_DIFFER,
+            value: Some(text.as_str()).filter(|text| !text.is_empty()),
+            ..Transient::default()
+        })
+    }
+}

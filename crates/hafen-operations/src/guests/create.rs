@@ -1,0 +1,250 @@
+//! New guests: from a recipe, or as a copy of another.
+
+use std::path::Path;
+
+use hafen_vm::{Guest, Hypervisor, Need, Recipe, Role, check_name, format_mib, virtual_machine};
+
+use super::ties::Fit;
+use super::{Prepared, all_stored, refuse, stored};
+use crate::hypervisor::{NewFile, Question, identities};
+use crate::{Cluster, Failure};
+
+/// A disk of a new guest.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum DiskWish {
+    /// An empty one of so many MiB.
+    New(u64),
+    /// A file or device.
+    Existing(String),
+}
+
+impl DiskWish {
+    /// Of one that exists.
+    #[must_use]
+    pub fn path(&self) -> Option<&str> {
+        if let Self::Existing(path) = self { Some(path) } else { None }
+    }
+}
+
+/// Where and how disks are made.
+#[derive(Debug, Clone, Default)]
+pub struct Storage {
+    /// The shared folder; by default `vm-folder`.
+    pub folder: Option<String>,
+    /// Whether space is taken only when it is written.
+    pub is_thin: bool,
+}
+
+/// What `hafen vm create` is to make.
+#[derive(Debug, Clone, Default)]
+pub struct NewGuest {
+    /// All of it but its disks.
+    pub recipe: Recipe,
+    /// In the guest's order.
+    pub disks: Vec<DiskWish>,
+    /// For new disks.
+    pub storage: Storage,
+    /// By default what the hosts have.
+    pub hypervisor: Option<Hypervisor>,
+    /// The meta attribute.
+    pub priority: Option<i32>,
+    /// Whether it stays off.
+    pub is_stopped: bool,
+}
+
+pub(super) fn sizes_in_words(guest: &Guest) -> String {
+    let sizes = guest.sizes;
+    let most = if sizes.max_memory_mib > sizes.memory_mib {
+        format!(" (up to {})", format_mib(sizes.max_memory_mib))
+    } else {
+        String::new()
+    };
+    format!(
+        "{} of memory{most} and {} CPU{}",
+        format_mib(sizes.memory_mib),
+        sizes.cpus,
+        if sizes.cpus == 1 { "" } else { "s" }
+    )
+}
+
+fn folder_of(path: &str) -> &str {
+    path.rsplit_once('/').map_or("", |(folder, _)| folder)
+}
+
+impl Prepared {
+    fn must_be_free(&self, name: &str) -> Result<(), Failure> {
+        check_name(name).map_err(Failure::NoMachine)?;
+        if self.base.document().by_id(name).is_some()
+            || all_stored(&self.base).any(|(_, guest)| guest.name == name)
+        {
+            return refuse(format!("'{name}' exists already. Choose another name"));
+        }
+        match self.hosts.found().find(|(_, found)| found.name == name) {
+            Some((host, _)) => refuse(format!(
+                "{host} has a guest named {name}. Choose another name, or run `hafen vm import {name}`"
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// The path of a new file. The first folder that is given becomes the default.
+    fn new_path(&mut self, storage: &Storage, beside: Option<&str>, file: &str) -> Result<String, Failure> {
+        let Some(folder) = storage.folder.as_deref().or(beside).or(self.base.property("vm-folder")) else {
+            return refuse(
+                "new disks need a folder that all hosts share. Add --folder PATH; it is remembered",
+            );
+        };
+        if storage.folder.is_some() && self.work.property("vm-folder").is_none() {
+            self.work.set_property("vm-folder", folder);
+        }
+        Ok(Path::new(folder).join(file).display().to_string())
+    }
+
+    /// Asks the hosts about a guest of which some files are still to be made.
+    fn fit_new(&mut self, guest: &Guest, files: &[NewFile]) -> Result<Fit, Failure> {
+        let needs = guest.needs.iter().map(|need| match need {
+            Need::Path(_, path) if files.iter().any(|file| file.path == *path) => {
+                Need::Path(Role::Folder, folder_of(path).to_owned())
+            }
+            other => other.clone(),
+        });
+        self.hosts.fit(&self.base, guest.hypervisor, &needs.collect(), &[])
+    }
+
+    fn add_new(
+        &mut self,
+        guest: Guest,
+        fit: &Fit,
+        files: Vec<NewFile>,
+        meta: &[(&str, &str)],
+    ) -> Result<(), Failure> {
+        let guest: Guest = self.hosts.ask(&fit.home, &Question::Complete(guest, false))?;
+        self.lines.insert(0, format!("Create {} with {}.", guest.name, sizes_in_words(&guest)));
+        self.lines.extend(files.iter().map(|file| match &file.original {
+            Some(original) => format!("  Copy {original} to {}.", file.path),
+            None => format!("  Make the disk {} of {}.", file.path, format_mib(file.mib)),
+        }));
+        self.files = Some((fit.home.clone(), files));
+        self.add(&guest, fit, meta);
+        self.store(&guest.id(), guest, fit);
+        Ok(())
+    }
+}
+
+impl Cluster {
+    /// Prepares a new guest. With `restrict`, it is kept off the hosts that lack something for it.
+    pub fn prepare_creation(&mut self, wish: &NewGuest, restrict: bool) -> Result<Prepared, Failure> {
+        let (mut change, name) = (self.prepare()?, &wish.recipe.name);
+        change.must_be_free(name)?;
+        let has = |kind| change.hosts.all.iter().any(|host| host.facts.hypervisors.contains(&kind));
+        let hypervisor =
+            wish.hypervisor.unwrap_or(if has(Hypervisor::Xl) { Hypervisor::Xl } else { Hypervisor::Kvm });
+        if hypervisor == Hypervisor::Xl && has(Hypervisor::LibvirtXen) {
+            return refuse(
+                "libvirt manages Xen here. Create the guest with virt-install, then run `hafen vm import`",
+            );
+        }
+        let has_hardware = change
+            .hosts
+            .all
+            .iter()
+            .any(|host| host.facts.has_hardware && host.facts.hypervisors.contains(&hypervisor));
+        if !has_hardware && hypervisor == Hypervisor::Kvm {
+            change.lines.push("  No host has KVM, so it is emulated and slow.".to_owned());
+        }
+        let (mut disks, mut files) = (Vec::new(), Vec::new());
+        for (number, disk) in (1..).zip(&wish.disks) {
+            let path = match disk {
+                DiskWish::Existing(path) => change.hosts.must_be_complete().map(|()| path.clone())?,
+                DiskWish::New(0) => return refuse("a disk cannot have the size 0"),
+                DiskWish::New(mib) => {
+                    let path = change.new_path(&wish.storage, None, &format!("{name}-disk{number}.img"))?;
+                    files.push(NewFile {
+                        path: path.clone(),
+                        mib: *mib,
+                        original: None,
+                        is_thin: wish.storage.is_thin,
+                    });
+                    path
+                }
+            };
+            disks.push((path, "raw".to_owned()));
+        }
+        let identities = identities();
+        let define = |disks: &[_]| {
+            wish.recipe.guest(hypervisor, has_hardware, disks, identities).map_err(Failure::Machine)
+        };
+        let fit = change.fit_new(&define(&disks)?, &files)?;
+        for (path, format) in &mut disks {
+            if let Some(offer) = fit.offers.get(&Need::Path(Role::Disk, path.clone())) {
+                format.clone_from(&offer.format);
+                if !matches!(format.as_str(), "raw" | "qcow2") {
+                    return refuse(format!(
+                        "{path} is a {format}. A disk must be a device, a raw image or a qcow2 image"
+                    ));
+                }
+                change.lines.push(format!("  Use the disk {path} ({format})."));
+            }
+        }
+        let guest = define(&disks)?;
+        change.judge(name, &guest, &fit, restrict)?;
+        let priority = wish.priority.map(|priority| priority.to_string());
+        let meta = [
+            priority.as_deref().map(|priority| ("priority", priority)),
+            wish.is_stopped.then_some(("target-role", "Stopped")),
+        ];
+        change.add_new(guest, &fit, files, &meta.into_iter().flatten().collect::<Vec<_>>())?;
+        self.foresee(change)
+    }
+
+    /// Prepares a copy of a stopped guest and its disks. The copy stays off.
+    pub fn prepare_clone(
+        &mut self,
+        vm: &str,
+        name: &str,
+        storage: &Storage,
+        restrict: bool,
+    ) -> Result<Prepared, Failure> {
+        let mut change = self.prepare()?;
+        let original = stored(&change.base, vm)?;
+        change.must_be_free(name)?;
+        let is_active =
+            self.running()?.status()?.resources.iter().any(|one| one.id == vm && !one.hosts.is_empty());
+        if is_active
+            || virtual_machine(&change.base, vm).is_some_and(|vm| vm.should_run)
+            || change.hosts.running(&original.name)?.is_some()
+        {
+            return refuse(format!(
+                "{vm} must be off while its disks are copied. Run `hafen vm stop {vm}`, and wait for it"
+            ));
+        }
+        let disks = (1..).zip(original.disks.iter().filter(|disk| disk.is_exclusive()));
+        let disks = disks.map(|(number, disk)| {
+            (
+                &disk.source,
+                format!(
+                    "{name}-disk{number}.{}",
+                    if disk.source.ends_with(".qcow2") { "qcow2" } else { "img" }
+                ),
+            )
+        });
+        let mut copies = Vec::new();
+        for (old, file) in disks.chain(original.nvram.iter().map(|old| (old, format!("{name}_VARS.fd")))) {
+            if !old.starts_with('/') {
+                return refuse(format!("{old} cannot be copied: it is not given as a file or device"));
+            }
+            let beside = Some(folder_of(old)).filter(|_| !old.starts_with("/dev/"));
+            copies.push((old.clone(), change.new_path(storage, beside, &file)?));
+        }
+        let guest = original.cloned(name, &copies, identities()).map_err(Failure::Machine)?;
+        let files: Vec<_> = copies
+            .into_iter()
+            .map(|(old, path)| NewFile { path, mib: 0, original: Some(old), is_thin: storage.is_thin })
+            .collect();
+        let fit = change.fit_new(&guest, &files)?;
+        change.judge(name, &guest, &fit, restrict)?;
+        change.original = Some(vm.to_owned());
+        change.add_new(guest, &fit, files, &[("target-role", "Stopped")])?;
+        self.foresee(change)
+    }
+}

@@ -1,0 +1,89 @@
+//! Deleting a virtual machine, and its disks on request.
+
+use hafen_cib::Cib;
+use hafen_vm::{Guest, Need, Role, virtual_machine};
+
+use super::{Prepared, refuse};
+use crate::hypervisor::Question;
+use crate::{Cluster, Failure, Switch};
+
+impl Prepared {
+    /// The files that only this guest has, and a host that reaches them.
+    fn own_files(&mut self, vm: &str) -> Result<(String, Vec<String>), Failure> {
+        let Some(Ok(guest)) = Guest::stored(&self.base, vm) else { return Ok(Default::default()) };
+        let disks = guest.disks.iter().filter(|disk| disk.is_exclusive()).map(|disk| disk.source.clone());
+        let mut files: Vec<String> = disks.chain(guest.nvram.clone()).collect();
+        let need = |path: &String| Need::Path(Role::File, path.clone());
+        let fit = self.hosts.fit(
+            &self.base,
+            guest.hypervisor,
+            &files.iter().map(need).collect(),
+            &self.homes(vm, &[]),
+        )?;
+        let others = self.hosts.others(&self.base, &guest.name).into_iter().flat_map(|(_, other)| {
+            let needed = other
+                .needs
+                .into_iter()
+                .filter_map(|need| if let Need::Path(_, path) = need { Some(path) } else { None });
+            needed.chain(other.disks.into_iter().map(|disk| disk.source)).chain(other.nvram)
+        });
+        let used = self.hosts.resolve(&fit.home, others)?;
+        files.retain(|path| fit.offers.contains_key(&need(path)));
+        let real = self.hosts.resolve(&fit.home, files.into_iter())?.into_values();
+        Ok((
+            fit.home,
+            real.filter(|path| !path.starts_with("/dev/") && used.values().all(|other| other != path))
+                .collect(),
+        ))
+    }
+}
+
+fn delete(cib: &mut Cib, vm: &str) -> Result<(), Failure> {
+    hafen_crm::delete(cib, &[vm.to_owned()]).map(drop).map_err(|error| Failure::Machine(error.to_string()))
+}
+
+impl Cluster {
+    /// The files that can be deleted with a guest: those that it writes and no other guest uses. Never devices.
+    pub fn deletable_files(&mut self, vm: &str) -> Result<Vec<String>, Failure> {
+        Ok(self.prepare()?.own_files(vm)?.1)
+    }
+
+    /// Shuts a virtual machine down, then deletes its resource and constraints, then these of its [`Cluster::deletable_files`].
+    pub fn delete_machine(&mut self, vm: &str, files: &[String]) -> Result<(), Failure> {
+        delete(&mut self.cib(false)?, vm)?;
+        if !files.is_empty() {
+            self.prepare()?.hosts.must_be_complete()?;
+        }
+        self.switch(&[vm], Switch::Stop)?;
+        let status = self.quiet(&format!("{vm} to shut down"))?;
+        let mut change = self.prepare()?;
+        let name = Guest::stored(&change.base, vm).and_then(Result::ok).unwrap_or_default().name;
+        if status.resources.iter().any(|one| one.id == vm && !one.hosts.is_empty())
+            || change.hosts.running(&name)?.is_some()
+        {
+            return refuse(format!("{vm} has not stopped, so nothing was deleted. See `hafen explain {vm}`"));
+        }
+        let (host, own) = if files.is_empty() { Default::default() } else { change.own_files(vm)? };
+        if files.iter().any(|file| !own.contains(file)) {
+            return Err(Failure::Outdated);
+        }
+        self.change_unasked(|cib| {
+            if virtual_machine(cib, vm).is_some_and(|vm| vm.should_run) {
+                Err(Failure::Outdated)
+            } else {
+                delete(cib, vm)
+            }
+        })?;
+        let left: Vec<String> = files
+            .iter()
+            .filter_map(|file| {
+                Some(change.hosts.ask::<()>(&host, &Question::Remove(file.clone())).err()?.to_string())
+            })
+            .collect();
+        if left.is_empty() {
+            Ok(())
+        } else {
+            refuse(format!("{vm} is deleted, but files are left: {}", left.join("; ")))
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! Asking all hosts at once what they have.
+
+use std::collections::BTreeMap;
+use std::thread;
+
+use hafen_cib::Cib;
+use hafen_client::Waiting;
+use hafen_vm::{Disk, Guest, Role, VirtualMachine, virtual_machines};
+use serde::de::DeserializeOwned;
+
+use super::{all_stored, refuse};
+use crate::hypervisor::{Facts, Found, Question, Session};
+use crate::{Cluster, Failure};
+
+pub(crate) struct Host {
+    pub(super) session: Session,
+    pub(crate) facts: Facts,
+    pub(super) guests: Vec<Found>,
+}
+
+impl Host {
+    pub(crate) fn name(&self) -> &str {
+        &self.session.host
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Hosts {
+    /// Those that answer, the one that was asked first.
+    pub(crate) all: Vec<Host>,
+    /// Why the others do not.
+    pub(super) absent: Vec<String>,
+}
+
+pub(super) fn in_parallel<I: Send, T: Send>(
+    items: impl Iterator<Item = I>,
+    work: impl Fn(I) -> T + Sync,
+) -> Vec<T> {
+    let _waiting = Waiting::new("the hosts' hypervisors");
+    thread::scope(|scope| {
+        let threads: Vec<_> = items.map(|item| scope.spawn(|| work(item))).collect();
+        threads
+            .into_iter()
+            .map(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+            .collect()
+    })
+}
+
+/// The file that a resource starts from.
+fn file<'c>(cib: &'c Cib, vm: &VirtualMachine) -> Option<&'c str> {
+    cib.resource(&vm.id)?.instance_attribute(vm.agent.file_parameter()?)
+}
+
+impl Hosts {
+    pub(crate) fn survey(cluster: &mut Cluster, cib: &Cib) -> Result<Self, Failure> {
+        Self::some(cluster, cib, |_| true)
+    }
+
+    pub(super) fn some(
+        cluster: &mut Cluster,
+        cib: &Cib,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Result<Self, Failure> {
+        let client = cluster.running()?;
+        let mut status = client.status()?;
+        status.hosts.sort_by_key(|host| host.name != status.host);
+        let guests = Question::Guests(
+            virtual_machines(cib).iter().filter_map(|vm| file(cib, vm)).map(str::to_owned).collect(),
+        );
+        let answers = in_parallel(status.hosts.iter().filter(|host| is_wanted(&host.name)), |host| {
+            if !host.is_member() {
+                return refuse(format!("{} is {}", host.name, host.state));
+            }
+            let mut session = Session::open(client, &host.name)?;
+            Ok(Host { facts: session.ask(&Question::Facts)?, guests: session.ask(&guests)?, session })
+        });
+        let mut hosts = Self::default();
+        for answer in answers {
+            match answer {
+                Ok(host) => hosts.all.push(host),
+                Err(Failure::Daemon(error)) if error.kind() == "permission" => return Err(error.into()),
+                Err(failure) => hosts.absent.push(failure.to_string()),
+            }
+        }
+        Ok(hosts)
+    }
+
+    /// No answer never means that a guest does not run there.
+    pub(super) fn must_be_complete(&self) -> Result<(), Failure> {
+        let silent = |why| Failure::Silent(format!("every host must tell which guests it runs, but {why}"));
+        self.absent.first().map_or(Ok(()), |why| Err(silent(why)))
+    }
+
+    pub(super) fn ask<T: DeserializeOwned>(&mut self, host: &str, question: &Question) -> Result<T, Failure> {
+        let found = self.all.iter_mut().find(|one| one.name() == host);
+        found.ok_or_else(|| Failure::Silent(format!("{host} does not answer")))?.session.ask(question)
+    }
+
+    pub(super) fn found(&self) -> impl Iterator<Item = (&str, &Found)> {
+        self.all.iter().flat_map(|host| host.guests.iter().map(|found| (host.name(), found)))
+    }
+
+    /// Where a domain runs.
+    pub(super) fn running(&self, name: &str) -> Result<Option<(String, Found)>, Failure> {
+        let mut copies = self.found().filter(|(_, found)| found.name == name && found.is_running);
+        match (copies.next(), copies.next()) {
+            (Some((one, _)), Some((other, _))) => refuse(format!(
+                "{name} runs on both {one} and {other}. Unless it is migrating, stop or rename one of them"
+            )),
+            (first, _) => Ok(first.map(|(host, found)| (host.to_owned(), found.clone()))),
+        }
+    }
+
+    /// The definition in a resource's file.
+    pub(crate) fn file_of(&self, cib: &Cib, vm: &VirtualMachine) -> Option<&Guest> {
+        let path = file(cib, vm)?;
+        self.found().find(|(_, found)| found.file.as_deref() == Some(path))?.1.defined.as_ref()
+    }
+
+    /// Every guest that the cluster or a host knows, but for that of this name; each with words for it.
+    pub(super) fn others(&self, cib: &Cib, name: &str) -> Vec<(String, Guest)> {
+        let mut all: Vec<_> = all_stored(cib).collect();
+        for (host, found) in self.found() {
+            all.extend(
+                found
+                    .defined
+                    .iter()
+                    .chain(&found.live)
+                    .map(|guest| (format!("{} on {host}", found.name), guest.clone())),
+            );
+        }
+        for plain in virtual_machines(cib).into_iter().filter_map(|vm| vm.definition) {
+            let mut guest = Guest::default();
+            guest.disks.extend(plain.disks.into_iter().map(|source| Disk {
+                target: String::new(),
+                source,
+                role: Role::Disk,
+                is_shareable: false,
+            }));
+            all.push((plain.name, guest));
+        }
+        all.retain(|(_, guest)| guest.name != name);
+        all
+    }
+
+    /// What paths lead to on a host.
+    pub(super) fn resolve<T: Iterator<Item = String>>(
+        &mut self,
+        host: &str,
+        paths: T,
+    ) -> Result<BTreeMap<String, String>, Failure> {
+        let paths: Vec<String> = paths.collect();
+        let real: Vec<String> = self.ask(host, &Question::Resolve(paths.clone()))?;
+        Ok(paths.into_iter().zip(real).collect())
+    }
+
+    /// Refuses a guest that has a disk, MAC address or UUID of another one.
+    pub(super) fn must_be_unique(&mut self, cib: &Cib, home: &str, guest: &Guest) -> Result<(), Failure> {
+        let (others, name) = (self.others(cib, &guest.name), &guest.name);
+        let disks = others.iter().flat_map(|(_, other)| &other.disks).chain(&guest.disks);
+        let real = self.resolve(home, disks.map(|disk| disk.source.clone()))?;
+        let real = |path: &str| real.get(path).map_or(path, String::as_str).to_owned();
+        let mut seen = std::collections::BTreeSet::new();
+        if let Some(disk) =
+            guest.disks.iter().find(|disk| disk.is_exclusive() && !seen.insert(real(&disk.source)))
+        {
+            return refuse(format!("{name} has the disk {} twice", disk.source));
+        }
+        match others.iter().find_map(|(words, other)| Some((words, guest.clash(other, real)?))) {
+            Some((other, what)) => {
+                refuse(format!("{name} and {other} both have {what}. Change or remove one of them"))
+            }
+            None => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,251 @@
+//! A guest in the configuration: its resource, definition, sizes and constraints.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use hafen_cib::views::{Resource, ResourceKind};
+use hafen_cib::{Cib, Element};
+use hafen_scheduler::capacity::{CPU, Capacity, MEMORY};
+use hafen_scheduler::explain::names;
+use hafen_scheduler::{parameters_digest, preview};
+use hafen_vm::{DEFINITION, Guest, Hypervisor, Need, XlConfig, format_mib, free_id};
+
+use super::ties::Fit;
+use super::{Prepared, all_stored, refuse};
+use crate::capacity::{fill_host, set_value};
+use crate::cluster::now;
+use crate::{Failure, reconfigured};
+
+/// The resource that mounts or activates a path, with the group or clone around it.
+pub(super) fn storage_of<'c>(cib: &'c Cib, need: &Need) -> Option<Resource<'c>> {
+    let Need::Path(_, path) = need else { return None };
+    let folder = |one: Resource<'_>| match one.agent_type() {
+        "Filesystem" => one.instance_attribute("directory").map(str::to_owned),
+        "LVM" => Some(format!("/dev/{}", one.instance_attribute("volgrpname")?)),
+        "LVM-activate" => Some(format!(
+            "/dev/{}/{}",
+            one.instance_attribute("vgname")?,
+            one.instance_attribute("lvname").unwrap_or_default()
+        )),
+        _ => None,
+    };
+    let holders = cib
+        .primitives()
+        .filter_map(|one| Some((folder(one).filter(|folder| Path::new(path).starts_with(folder))?, one)));
+    let (_, innermost) = holders.max_by_key(|(folder, _)| folder.len())?;
+    std::iter::successors(Some(innermost), |one| one.parent()).last()
+}
+
+fn constrain(cib: &mut Cib, kind: &str, id: &str, attributes: &[(&str, &str)]) -> bool {
+    let section = cib.section_or_new("constraints");
+    let is_same =
+        |one: Element<'_>| attributes.iter().all(|(name, value)| one.attribute(name) == Some(value));
+    if cib.document().element(section).children_named(kind).any(is_same) {
+        return false;
+    }
+    let id = free_id(cib.document(), id);
+    let new = cib.document_mut().append_new(section, kind).with("id", &id);
+    attributes.iter().fold(new, |new, (name, value)| new.with(name, value));
+    true
+}
+
+impl Prepared {
+    /// Refuses a guest that could not run, or not on all hosts unless it may be restricted to some.
+    pub(super) fn judge(
+        &mut self,
+        id: &str,
+        guest: &Guest,
+        fit: &Fit,
+        restrict: bool,
+    ) -> Result<(), Failure> {
+        let (name, unfit) = (&guest.name, fit.unfit());
+        if unfit.contains(fit.home.as_str()) {
+            return refuse(format!("{name} cannot run:{}", fit.words()));
+        }
+        let is_banned = |host: &&str| {
+            let wanted = [("rsc", id), ("node", host), ("score", "-INFINITY")];
+            let mut constraints = self.work.constraints().into_iter().flat_map(Element::children);
+            constraints.any(|one| wanted.iter().all(|(name, value)| one.attribute(name) == Some(value)))
+        };
+        if !restrict && !unfit.iter().all(is_banned) {
+            return refuse(format!(
+                "{name} cannot run on all hosts:{}\n  Or add --restrict, which keeps it off those hosts.",
+                fit.words()
+            ));
+        }
+        let mut sized = self.work.clone();
+        let able = self.hosts.all.iter().filter(|host| {
+            host.facts.hypervisors.contains(&guest.hypervisor) && !unfit.contains(host.name())
+        });
+        able.clone().for_each(|host| fill_host(&mut sized, host.name(), &host.facts));
+        let most = |kind| {
+            able.clone()
+                .filter_map(|host| sized.configured_node(host.name())?.utilization().get(kind)?.parse().ok())
+                .max()
+                .unwrap_or(0)
+        };
+        if guest.sizes.max_memory_mib > most(MEMORY) {
+            let [wanted, most] = [guest.sizes.max_memory_mib, most(MEMORY)].map(format_mib);
+            return refuse(format!(
+                "{name} needs up to {wanted} of memory, and the largest host has {most} for VMs (its utilization {MEMORY})"
+            ));
+        }
+        if guest.sizes.cpus > most(CPU) {
+            return refuse(format!(
+                "{name} needs {} CPUs, and the largest host has {} for VMs (its utilization {CPU})",
+                guest.sizes.cpus,
+                most(CPU)
+            ));
+        }
+        self.hosts.must_be_unique(&self.work, &fit.home, guest)
+    }
+
+    fn why_immovable(&self, guest: &Guest) -> Option<String> {
+        let is_pv = guest.hypervisor == Hypervisor::Xl && XlConfig::parse(&guest.text).is_pv();
+        let pv = (is_pv && self.hosts.all.iter().all(|host| !host.facts.migrates_pv))
+            .then_some("this Xen cannot migrate PV guests");
+        let mut storage = guest.needs.iter().filter_map(|need| storage_of(&self.work, need));
+        let single = storage
+            .find(|one| one.kind() != ResourceKind::Clone)
+            .map(|one| format!("{} runs on one host at a time", one.id()));
+        guest.immovable.clone().or(pv.map(str::to_owned)).or(single)
+    }
+
+    /// Adds a resource for a guest.
+    pub(super) fn add(&mut self, guest: &Guest, fit: &Fit, meta: &[(&str, &str)]) {
+        let id = guest.id();
+        let primitive = guest.add_to(
+            &mut self.work,
+            fit.offers.values().any(|offer| offer.looks_local)
+                && fit.unfit().is_empty()
+                && self.hosts.all.len() > 1,
+            meta,
+        );
+        set_value(&mut self.work, primitive, "meta_attributes", "allow-migrate", true);
+        if self
+            .work
+            .resource(&id)
+            .is_some_and(|one| matches!(one.meta("resource-stickiness"), None | Some("0")))
+        {
+            set_value(&mut self.work, primitive, "meta_attributes", "resource-stickiness", 1);
+        }
+        for host in self.base.configured_nodes().filter(|_| !self.base.property_boolean("symmetric-cluster"))
+        {
+            let host = host.uname();
+            constrain(
+                &mut self.work,
+                "rsc_location",
+                &format!("{id}-on-{host}"),
+                &[("rsc", &id), ("node", host), ("score", "0")],
+            );
+        }
+    }
+
+    /// Stores a resource's definition, with what follows from it.
+    pub(super) fn store(&mut self, id: &str, guest: Guest, fit: &Fit) {
+        let Some(resource) = self.work.resource(id) else { return };
+        let (primitive, is_alone) = (resource.element().node(), resource.parent().is_none());
+        if let Some(why) = self.why_immovable(&guest).filter(|_| resource.meta_boolean("allow-migrate")) {
+            self.lines.push(format!("  It moves by shutdown and start, because {why}."));
+            set_value(&mut self.work, primitive, "meta_attributes", "allow-migrate", false);
+        }
+        set_value(&mut self.work, primitive, "meta_attributes", DEFINITION, guest.packed());
+        set_value(&mut self.work, primitive, "utilization", MEMORY, guest.sizes.memory_mib);
+        set_value(&mut self.work, primitive, "utilization", CPU, guest.sizes.cpus);
+        for storage in guest
+            .needs
+            .iter()
+            .filter_map(|need| storage_of(&self.base, need))
+            .map(Resource::id)
+            .filter(|_| is_alone)
+        {
+            constrain(
+                &mut self.work,
+                "rsc_order",
+                &format!("{id}-after-{storage}"),
+                &[("first", storage), ("then", id)],
+            );
+            let together = [("rsc", id), ("with-rsc", storage), ("score", "INFINITY")];
+            if constrain(&mut self.work, "rsc_colocation", &format!("{id}-with-{storage}"), &together) {
+                self.lines.push(format!("  It starts after {storage}, and on the same host."));
+            }
+        }
+        self.lines.extend(fit.words().lines().skip(1).map(str::to_owned));
+        let mut banned = Vec::new();
+        for host in &self.hosts.all {
+            let ban = format!("{id}-unfit-{}", host.name());
+            if !host.facts.hypervisors.contains(&guest.hypervisor) || fit.unfit().contains(host.name()) {
+                constrain(
+                    &mut self.work,
+                    "rsc_location",
+                    &ban,
+                    &[("rsc", id), ("node", host.name()), ("score", "-INFINITY")],
+                );
+                banned.push(host.name().to_owned());
+            } else if self.work.delete_id(&ban) {
+                self.lines.push(format!("  It may run on {} again.", host.name()));
+            }
+        }
+        self.lines.extend((!banned.is_empty()).then(|| format!("  It is kept off {}.", names(&banned))));
+        self.guests.push((id.to_owned(), guest));
+    }
+
+    /// Fills in the hosts' sizes. With its first guest, a cluster begins to place by size, unless that would disturb anything.
+    pub(super) fn count_capacity(&mut self, live: &Cib) {
+        for host in self.hosts.all.iter().filter(|host| !host.facts.hypervisors.is_empty()) {
+            fill_host(&mut self.work, host.name(), &host.facts);
+        }
+        if all_stored(&self.base).next().is_some() {
+            return;
+        }
+        let mut after = self.as_probed(reconfigured(live, &self.work));
+        after.set_property("placement-strategy", "balanced");
+        let is_harmless = preview(live, &after, now()).consequences.iter().all(|one| one.verb == "Start")
+            && Capacity::of(&after, now()).shortfall(&[]).is_none();
+        let settings = [
+            ("placement-strategy", "balanced", is_harmless, "VMs start only where they fit"),
+            ("capacity-policy", "warn", true, "you are warned when VMs would not survive the loss of a host"),
+        ];
+        for (name, value, is_wanted, effect) in settings {
+            if is_wanted && self.work.configured_property(name).is_none() {
+                self.work.set_property(name, value);
+                self.lines.push(format!("Set {name}={value}: {effect}."));
+            }
+        }
+    }
+
+    /// A CIB whose status has the new resources where their guests already run.
+    pub(super) fn as_probed(&self, mut cib: Cib) -> Cib {
+        for (id, guest) in self.guests.iter().filter(|(id, _)| self.base.resource(id).is_none()) {
+            let (Ok(Some((host, _))), Some(resource)) =
+                (self.hosts.running(&guest.name), self.work.resource(id))
+            else {
+                continue;
+            };
+            let state = cib.node_states().find(|state| state.attribute("uname") == Some(&host));
+            let Some(histories) =
+                state.and_then(|state| state.child("lrm")?.child("lrm_resources")).map(Element::node)
+            else {
+                continue;
+            };
+            let parameters: BTreeMap<_, _> = resource
+                .instance_attributes()
+                .into_iter()
+                .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                .collect();
+            let history =
+                cib.document_mut().append_new(histories, "lrm_resource").with("id", id).with("class", "ocf");
+            let history = history.with("provider", "hafen").with("type", resource.agent_type()).node();
+            let start = cib
+                .document_mut()
+                .append_new(history, "lrm_rsc_op")
+                .with("id", &format!("{id}_start_0"))
+                .with("operation", "start");
+            let start = ["call-id", "rc-code", "op-status", "interval"]
+                .iter()
+                .fold(start, |start, name| start.with(name, "0"));
+            start.with("transition-key", "0:0:0:import").with("op-digest", &parameters_digest(&parameters));
+        }
+        cib
+    }
+}
