@@ -25,6 +25,11 @@ def heartbeats(guest: str) -> Heartbeats:
     return Heartbeats(**json.loads(ask(f"guest {guest}")))
 
 
+def must_be_off(hosts: list[str]) -> None:
+    if on := [host for host in hosts if ask(f"power {host} status lab").strip() == "on"]:
+        raise LabError(f"still on: {', '.join(on)}")
+
+
 class Player:
     def __init__(self, build: images.Build, log: TextIO, *, stays: bool) -> None:
         self.build = build
@@ -67,6 +72,8 @@ class Player:
             case ["kill" | "boot" as verb, *hosts] if hosts:
                 for host in hosts:
                     ask(f"power {host} {'off' if verb == 'kill' else 'on'} lab")
+            case ["off", *hosts] if hosts:
+                control.retry(lambda: must_be_off(hosts), STEP_LIMIT_S)
             case ["link", _, _, _]:
                 ask(step.text)
             case ["release", commit, path]:

@@ -7,11 +7,12 @@ mod lab;
 mod net;
 mod safety;
 mod setup;
+mod vm;
 
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use clap::{Args, Parser, Subcommand};
+use clap::{ArgGroup, Args, Parser, Subcommand};
 
 pub(crate) use alert::{AlertCommand, AlertMail, AlertTarget};
 pub(crate) use configuration::{Assent, ConfigCommand, NodeCommand};
@@ -25,6 +26,7 @@ pub(crate) use safety::{
 pub(crate) use setup::{
     FilesCommand, InitArguments, JoinArguments, LinkCommand, PkiCommand, SwitchOverCommand, TuneArguments,
 };
+pub(crate) use vm::{NewDisks, Previewed, VmCommand, VmCreate, VmSetup};
 
 /// Keeps virtual machines running when the hosts under them fail.
 #[derive(Debug, Parser)]
@@ -130,6 +132,47 @@ pub(crate) enum Command {
     /// Manage hosts
     #[command(subcommand)]
     Node(NodeCommand),
+    /// Check that all virtual machines still have a place when hosts fail
+    #[command(
+        after_help = "Plans the loss of every set of hosts, with all constraints. Nothing is changed.\n\n\
+        Examples:\n  hafen capacity\n  hafen capacity --hosts-lost 2 --json\n\nExit status 1: some would not run."
+    )]
+    Capacity {
+        /// How many hosts fail at once (default: the property capacity-hosts-lost, or 1)
+        #[arg(long, value_name = "NUMBER")]
+        hosts_lost: Option<usize>,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Propose live migrations that even out the memory and CPUs that the hosts have given out
+    #[command(after_help = "Examples:\n  hafen balance\n  hafen balance --apply")]
+    Balance {
+        /// Make the moves, one after the other. They leave no constraints
+        #[arg(long)]
+        apply: bool,
+        /// Print JSON
+        #[arg(long, conflicts_with = "apply")]
+        json: bool,
+    },
+    /// Shut down all virtual machines, then power off all hosts
+    ///
+    /// Nothing moves, and no host is fenced. Everything starts again when the hosts do. To shut down one host, use
+    /// `systemctl poweroff` there.
+    #[command(group = ArgGroup::new("what").required(true))]
+    Shutdown {
+        /// All hosts of the cluster
+        #[arg(long, group = "what")]
+        all: bool,
+        /// Leave the hosts on. `systemctl start hafen` on each starts the cluster again
+        #[arg(long, conflicts_with = "cancel")]
+        keep_on: bool,
+        /// Take a shutdown back while machines are still stopping
+        #[arg(long, group = "what")]
+        cancel: bool,
+        #[command(flatten)]
+        assent: Assent,
+    },
     /// Show the event log: what happened, and why
     #[command(
         after_help = "Examples:\n  hafen events\n  hafen events --follow\n  hafen events --after 120 --json"
@@ -210,6 +253,9 @@ pub(crate) enum Command {
     RingCheck,
     /// Run the process that executes agents (started by the daemon)
     Executor(ExecutorOptions),
+    /// Answer questions about this host's hypervisor (started by the daemon)
+    #[command(hide = true)]
+    Hypervisor,
     /// Install links to hafen under the names of Pacemaker's tools (crm_mon, cibadmin, …)
     ///
     /// Each tool also runs as `hafen TOOL`.
@@ -272,121 +318,4 @@ pub(crate) struct ExecutorOptions {
     /// How long the watchdog is fed without a word of the daemon, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 20_000)]
     pub(crate) daemon_restart_timeout: u64,
-}
-
-#[derive(Debug, Subcommand)]
-pub(crate) enum VmCommand {
-    /// Create a virtual machine and start it
-    #[command(after_help = "Examples:\n  hafen vm create web --memory 512 --disk /srv/vms/web.img\n  \
-        hafen vm create vm5 --memory 96 --lab-guest")]
-    Create(VmCreate),
-    /// Set up libvirt on all hosts for live migration
-    ///
-    /// `hafen init` and `hafen join` do this where libvirt is installed. Run it after you install libvirt later, upgrade
-    /// Hafen or switch over from Pacemaker. It restarts libvirtd where something changed. Guests keep running.
-    #[command(after_help = "Examples:\n  hafen vm setup\n  hafen vm setup --leases /srv/shared/leases")]
-    Setup(VmSetup),
-    /// Change a virtual machine to Hafen's own agent while it runs
-    ///
-    /// ocf:heartbeat:VirtualDomain becomes ocf:hafen:libvirt, and ocf:heartbeat:Xen becomes ocf:hafen:xen. All machines
-    /// of a template change together. They and what depends on them are in maintenance meanwhile. If the command is
-    /// interrupted, run it again.
-    #[command(after_help = "Example:\n  hafen vm adopt vm1")]
-    Adopt {
-        /// Name
-        vm: String,
-        /// Remove the parameters that the new agent does not have
-        #[arg(long)]
-        drop_parameters: bool,
-    },
-    /// List all virtual machines and their hosts
-    List,
-    /// Start a virtual machine
-    Start {
-        /// Name
-        vm: String,
-    },
-    /// Stop a virtual machine. It stays off until you start it
-    Stop {
-        /// Name
-        vm: String,
-    },
-    /// Show to which hosts a virtual machine can move, and what would follow
-    ///
-    /// Nothing is changed.
-    #[command(after_help = "Example:\n  hafen vm hosts vm1")]
-    Hosts {
-        /// Name
-        vm: String,
-        /// Print JSON
-        #[arg(long)]
-        json: bool,
-    },
-    /// Migrate a virtual machine to another host, live if its agent supports that
-    ///
-    /// Adds the constraint cli-prefer-VM, like `crm_resource --move`. It keeps the machine on that host until you remove
-    /// it with --clear, or until the time given with --until.
-    #[command(
-        after_help = "Examples:\n  hafen vm migrate vm1 host2\n  hafen vm migrate vm1 host2 --until 2h\n  \
-        hafen vm migrate vm1 host2 --until '2030-01-31 06:00'\n  hafen vm migrate vm1 --clear"
-    )]
-    Migrate {
-        /// Name
-        vm: String,
-        /// Target host
-        #[arg(required_unless_present = "clear", conflicts_with = "clear")]
-        to: Option<String>,
-        /// Keep it there until a date (UTC) or for a time (30m, 2h, 1d). Then the cluster chooses the host again
-        #[arg(long, value_name = "DATE", conflicts_with = "clear")]
-        until: Option<String>,
-        /// Remove the constraint of an earlier migration
-        #[arg(long)]
-        clear: bool,
-    },
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct VmSetup {
-    /// Let virtlockd refuse a second start of a guest. All hosts must share the folder and its locks
-    #[arg(long, value_name = "FOLDER")]
-    pub(crate) leases: Option<String>,
-    /// Turn leases off
-    #[arg(long, conflicts_with = "leases")]
-    pub(crate) no_leases: bool,
-    /// Replace certificates and TLS settings that libvirt has already. `hafen leave` brings them back
-    #[arg(long)]
-    pub(crate) replace_tls: bool,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct VmCreate {
-    /// Name: letters, digits, - and _
-    pub(crate) name: String,
-    /// Memory in MiB
-    #[arg(long, default_value_t = 512, value_name = "MIB")]
-    pub(crate) memory: u32,
-    /// Number of virtual CPUs
-    #[arg(long, default_value_t = 1)]
-    pub(crate) cpus: u32,
-    /// Disk: a file or device that all hosts can access. Repeatable
-    #[arg(long = "disk", value_name = "PATH")]
-    pub(crate) disks: Vec<PathBuf>,
-    /// Kernel for direct boot
-    #[arg(long, value_name = "PATH")]
-    pub(crate) kernel: Option<PathBuf>,
-    /// Initrd for direct boot
-    #[arg(long, value_name = "PATH", requires = "kernel")]
-    pub(crate) initrd: Option<PathBuf>,
-    /// Kernel command line
-    #[arg(long, value_name = "WORDS", requires = "kernel")]
-    pub(crate) append: Option<String>,
-    /// Serial port: a file, or a Unix socket if the path ends in .sock
-    #[arg(long, value_name = "PATH")]
-    pub(crate) serial: Option<PathBuf>,
-    /// Shared directory for live migration. Without it, the machine is restarted instead of migrated
-    #[arg(long, value_name = "FOLDER")]
-    pub(crate) migrate_dir: Option<PathBuf>,
-    /// Use the kernel, disk, serial port and migration directory of the lab
-    #[arg(long, conflicts_with_all = ["kernel", "disks", "serial", "migrate_dir"])]
-    pub(crate) lab_guest: bool,
 }

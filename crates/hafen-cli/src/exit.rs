@@ -128,7 +128,7 @@ fn status_of(error: &anyhow::Error) -> u8 {
         match cause.downcast_ref::<Failure>() {
             Some(Failure::Daemon(error)) => return of_client(error),
             Some(Failure::NotPermitted) => return NO_PERMISSION,
-            Some(Failure::Overtaken) => return TEMPORARY,
+            Some(Failure::Overtaken | Failure::Silent(_)) => return TEMPORARY,
             // What the system said comes next in the chain.
             Some(Failure::File { .. }) | None => {}
             Some(_) => return DATA,

@@ -1,6 +1,6 @@
 //! Changes of the cluster, after what they lead to was shown.
 
-use hafen_applets::guard::{Asks, Manner};
+use hafen_applets::guard::{Asks, Manner, asked, at_terminal};
 use hafen_client::{Client, ClientError};
 use hafen_operations::{Cluster, Failure};
 use hafen_protocol::client::Edit;
@@ -15,6 +15,11 @@ pub(super) fn manner(yes: bool, named: &[&str]) -> Manner {
 /// The cluster, to be changed by the command `hafen WHAT`.
 pub(super) fn cluster(client: Client, manner: Manner, what: &str) -> Cluster {
     Cluster::of_daemon(client).by(target::origin(what)).asking(Asks::with(manner))
+}
+
+/// Asks whoever sits at the terminal, unless the answer is given already.
+pub(super) fn agree(yes: bool, question: &str) -> Result<(), Failure> {
+    if yes || !at_terminal() || asked(question) { Ok(()) } else { Err(Failure::Declined) }
 }
 
 /// Prints what the daemon has to say beside that a change is made.

@@ -3,6 +3,7 @@
 mod alarm;
 mod alert;
 mod budget;
+mod capacity;
 mod check;
 mod config;
 mod console;
@@ -21,13 +22,12 @@ mod prospects;
 mod quorum;
 mod secret;
 mod setup;
+mod shutdown;
 mod status;
 mod switch_over;
 mod text;
 mod token;
 mod vm;
-mod vm_adopt;
-mod vm_setup;
 
 use std::process::ExitCode;
 
@@ -53,6 +53,10 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Command::Status { watch, json } => status::run(connection, watch, json),
         Command::Vm(command) => vm::run(command, connection),
         Command::Node(command) => node::run(command, connection),
+        Command::Capacity { hosts_lost, json } => capacity::capacity(connection, hosts_lost, json),
+        Command::Balance { apply, json } => capacity::balance(connection, apply, json),
+        Command::Shutdown { cancel: true, .. } => shutdown::cancel(connection),
+        Command::Shutdown { keep_on, assent, .. } => shutdown::all(connection, !keep_on, assent.yes),
         Command::Events { follow, after, last, verbose, json } => {
             let form = match (json, verbose) {
                 (true, _) => events::Form::Json,
@@ -76,6 +80,7 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Command::Daemon { config } => process::daemon(&config),
         Command::RingCheck => setup::ring_check(),
         Command::Executor(options) => process::executor(options),
+        Command::Hypervisor => Ok(hafen_ocf::hypervisor::serve().map(|()| ExitCode::SUCCESS)?),
         Command::InstallApplets { folder, with_crm } => process::install_applets(&folder, with_crm),
         Command::Completion { shell } => manual::completion(shell),
         Command::ManPages { folder } => manual::man_pages(&folder),

@@ -1,15 +1,21 @@
 //! `hafen vm`.
 
+mod adopt;
+mod consoles;
+mod life;
+mod setup;
+
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use hafen_cib::Cib;
 use hafen_client::Client;
 use hafen_lab::{Lab, Layout, guests};
-use hafen_operations::{Cluster, Prospect, Switch, Wish};
+use hafen_operations::{Cluster, DiskWish, Prospect, Resize, Switch, Wish};
 use hafen_protocol::client::Edit;
-use hafen_vm::{VmDefinition, parse_until, virtual_machine, virtual_machines};
+use hafen_vm::{Guest, VmDefinition, parse_until, virtual_machine, virtual_machines};
 
+use super::alarm::utc;
 use super::editing::{self, manner};
 use super::prospects;
 use crate::arguments::{Connection, VmCommand, VmCreate};
@@ -18,11 +24,32 @@ use crate::target;
 
 pub(super) fn run(command: VmCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
     match command {
-        VmCommand::Create(options) => create(&options, connection)?,
-        VmCommand::Setup(arguments) => return super::vm_setup::run(arguments),
+        VmCommand::Create(options) if options.is_plain() => create(&options, connection)?,
+        VmCommand::Create(options) => life::create(*options, connection)?,
+        VmCommand::Import { guests, how, .. } => life::import(&guests, &how, connection)?,
+        VmCommand::Show { vm, history } => life::show(&vm, history, connection)?,
+        VmCommand::Edit { vm, file, how } => life::edit(&vm, file.as_deref(), &how, connection)?,
+        VmCommand::Resize { vm, memory, max_memory, cpus, how } => {
+            let wish = Resize { memory_mib: memory, max_memory_mib: max_memory, cpus };
+            life::change(&vm, "resize", &how, connection, |cluster| {
+                cluster.prepare_resize(&vm, wish, how.restrict)
+            })?;
+        }
+        VmCommand::Accept { vm, how } => {
+            life::change(&vm, "accept", &how, connection, |cluster| {
+                cluster.prepare_accept(&vm, how.restrict)
+            })?;
+        }
+        VmCommand::Clone { vm, name, storage, how } => life::clone(&vm, &name, &storage, &how, connection)?,
+        VmCommand::Delete { vm, delete_disks, keep_disks, assent } => {
+            life::delete(&vm, (delete_disks || keep_disks).then_some(delete_disks), assent.yes, connection)?;
+        }
+        VmCommand::Console { vm } => consoles::serial(&vm, connection)?,
+        VmCommand::Screen { vm, port } => consoles::screen(&vm, port.unwrap_or(0), connection)?,
+        VmCommand::Setup(arguments) => return setup::run(arguments),
         VmCommand::Adopt { vm, drop_parameters } => {
             let mut cluster = cluster_of(&vm, connection, &format!("vm adopt {vm}"))?;
-            super::vm_adopt::run(&mut cluster, &vm, drop_parameters)?;
+            adopt::run(&mut cluster, &vm, drop_parameters)?;
         }
         VmCommand::List => list(connection)?,
         VmCommand::Start { vm } => switch(&vm, Switch::Start, "start", connection)?,
@@ -61,11 +88,23 @@ fn create(options: &VmCreate, connection: &Connection) -> anyhow::Result<()> {
     let definition = definition(options, connection)?;
     // What is wrong by itself is said before anybody is asked.
     definition.check().map_err(|error| WrongInput(error.to_string()))?;
+    if options.how.dry_run {
+        outln!(
+            "Create {} as a plain QEMU machine without a network. For libvirt or Xen, add --kvm or --xen.",
+            options.name
+        );
+        return Ok(());
+    }
     let what = format!("vm create {}", options.name);
     let mut cluster = editing::cluster(target::connect(connection)?, manner(false, &[&options.name]), &what);
     cluster.create_machine(&definition)?;
     editing::tell(&mut cluster);
     outln!("{} is part of the cluster; the cluster starts it: look with `hafen status`", options.name);
+    if !options.lab_guest {
+        eprintln!(
+            "It is a plain QEMU machine without a network. --kvm or --xen makes a guest of libvirt or Xen."
+        );
+    }
     Ok(())
 }
 
@@ -78,12 +117,12 @@ fn definition(options: &VmCreate, connection: &Connection) -> anyhow::Result<VmD
             return Err(WrongInput(text.to_owned()).into());
         }
         guests::create_disk(lab.layout(), &options.name)?;
-        return Ok(guests::definition(&layout, &options.name, options.memory));
+        return Ok(guests::definition(&layout, &options.name, u32::try_from(options.memory)?));
     }
     let text = |path: &std::path::PathBuf| path.display().to_string();
-    let mut definition = VmDefinition::new(&options.name, u64::from(options.memory));
+    let mut definition = VmDefinition::new(&options.name, options.memory);
     definition.cpus = options.cpus;
-    definition.disks = options.disks.iter().map(text).collect();
+    definition.disks = options.disks.iter().filter_map(DiskWish::path).map(str::to_owned).collect();
     definition.kernel = options.kernel.as_ref().map(text);
     definition.initrd = options.initrd.as_ref().map(text);
     definition.append = options.append.clone();
@@ -94,19 +133,31 @@ fn definition(options: &VmCreate, connection: &Connection) -> anyhow::Result<VmD
 
 fn list(connection: &Connection) -> anyhow::Result<()> {
     let mut client = target::connect(connection)?;
-    let machines = virtual_machines(&configuration(&mut client)?);
-    let status = client.status()?;
-    outln!("{:<16} {:<10} {:<12} {:>8} {:>4}  LIVE MIGRATION", "NAME", "STATE", "HOST", "MEMORY", "CPUS");
-    for machine in machines {
+    let (cib, status) = (configuration(&mut client)?, client.status()?);
+    let row = |[name, state, host, memory, cpus, live, since, used, load]: [&str; 9]| {
+        outln!(
+            "{name:<16} {state:<10} {host:<12} {memory:>10} {cpus:>4}  {live:<14}  {since:<23} {used:>10} {load:>5}"
+        );
+    };
+    row(["NAME", "STATE", "HOST", "MEMORY", "CPUS", "LIVE MIGRATION", "SINCE", "USES", "CPU"]);
+    for machine in virtual_machines(&cib) {
         let report = status.resources.iter().find(|one| one.id == machine.id);
         let state = report.map_or("unknown", |report| report.state.as_str());
         let hosts = report.map(|report| report.hosts.join(",")).unwrap_or_default();
-        let (memory, cpus) = match &machine.definition {
-            Some(one) => (format!("{} MiB", one.memory_mib), one.cpus.to_string()),
-            None => ("-".to_owned(), "-".to_owned()),
-        };
+        let stored = Guest::stored(&cib, &machine.id)
+            .and_then(Result::ok)
+            .map(|one| (one.sizes.memory_mib, one.sizes.cpus));
+        let sizes = stored.or(machine.definition.map(|one| (one.memory_mib, one.cpus.into())));
+        let [memory, cpus, since, used, load] = [
+            sizes.map(|(mib, _)| format!("{mib} MiB")),
+            sizes.map(|(_, cpus)| cpus.to_string()),
+            report.and_then(|one| one.since_ms).map(utc),
+            report.and_then(|one| one.memory_mib).map(|mib| format!("{mib} MiB")),
+            report.and_then(|one| one.cpu_percent).map(|percent| format!("{percent}%")),
+        ]
+        .map(|known| known.unwrap_or_else(|| "-".to_owned()));
         let live = if machine.allow_migrate { "yes" } else { "no" };
-        outln!("{:<16} {state:<10} {hosts:<12} {memory:>8} {cpus:>4}  {live}", machine.id);
+        row([&machine.id, state, &hosts, &memory, &cpus, live, &since, &used, &load]);
     }
     Ok(())
 }

@@ -5,6 +5,7 @@ mod adopt;
 mod broken;
 mod channel;
 mod figures;
+mod guests;
 mod leases;
 mod life;
 mod stand;
@@ -16,6 +17,21 @@ use hafen_sys::Signal;
 #[test]
 fn a_guest_migrates_and_shuts_down() {
     life::migrates_and_shuts_down();
+}
+
+#[test]
+fn a_guest_from_create_to_delete() {
+    guests::from_create_to_delete();
+}
+
+#[test]
+fn bad_guests_change_nothing() {
+    guests::bad_input_changes_nothing();
+}
+
+#[test]
+fn full_five_machines_join_a_cluster() {
+    guests::five_machines_join_a_cluster();
 }
 
 #[test]

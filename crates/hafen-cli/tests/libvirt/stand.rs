@@ -56,15 +56,30 @@ impl Stand {
 
     /// A cluster with fencing.
     pub(crate) fn cluster(count: u32) -> Option<Self> {
-        let stand = Self::bare(count)?;
-        stand.run("host1", "hafen init --bind 10.77.0.0/24 --link 10.77.1.0/24");
-        for host in stand.hosts().skip(1) {
-            let text = stand.run("host1", "hafen token");
-            stand.run(host, text.lines().find(|line| line.contains("| hafen join ")).expect("a line"));
+        Self::bare(count).inspect(Self::form_cluster)
+    }
+
+    pub(crate) fn form_cluster(&self) {
+        self.run("host1", "hafen init --bind 10.77.0.0/24 --link 10.77.1.0/24");
+        for host in self.hosts().skip(1) {
+            let text = self.run("host1", "hafen token");
+            self.run(host, text.lines().find(|line| line.contains("| hafen join ")).expect("a line"));
         }
-        let switch = stand.lab.layout().power_socket();
-        stand.run("host1", &format!("hafen fence add fence_hafen_lab switch={}", switch.display()));
-        Some(stand)
+        let switch = self.lab.layout().power_socket();
+        self.run("host1", &format!("hafen fence add fence_hafen_lab switch={}", switch.display()));
+    }
+
+    /// Switches these hosts off and on, and waits until all hosts are online.
+    pub(crate) fn reboot(&self, hosts: &[&str]) {
+        hosts.iter().for_each(|host| self.lab.power().off(host).expect("off"));
+        hosts.iter().for_each(|host| self.lab.power().on(host).expect("on"));
+        for host in self.hosts() {
+            let status = || self.lab.client(host, PATIENCE).ok()?.status().ok();
+            let is_whole = |status: StatusReport| {
+                status.waiting_for.is_none() && status.hosts.iter().all(|one| one.state == "online")
+            };
+            until("all hosts are online", || status().is_some_and(is_whole));
+        }
     }
 
     /// Two hosts, and vm1 running on host1 with these further parameters.

@@ -5,7 +5,7 @@ use hafen_operations::{Cluster, Failure, adoption};
 use hafen_setup::migration::Survey;
 use hafen_vm::{Adoption, VmAgent, virtual_machine};
 
-use super::setup::this_host;
+use crate::commands::setup::this_host;
 
 pub(super) fn run(cluster: &mut Cluster, vm: &str, drop_parameters: bool) -> anyhow::Result<()> {
     let cib = cluster.cib(false)?;

@@ -5,8 +5,8 @@ use std::process::ExitCode;
 use hafen_setup::SetupError;
 use hafen_setup::migration::{self, Leases, Options, Outcome, Survey};
 
-use super::setup::this_host;
 use crate::arguments::VmSetup;
+use crate::commands::setup::this_host;
 
 pub(super) fn run(arguments: VmSetup) -> anyhow::Result<ExitCode> {
     let host = this_host()?;

@@ -1,0 +1,117 @@
+//! `hafen capacity` and `hafen balance`.
+
+use std::process::ExitCode;
+
+use hafen_operations::CapacityReport;
+use hafen_scheduler::capacity::{CPU, HostLoad, MEMORY};
+use hafen_scheduler::explain::names;
+use serde_json::{Value, json};
+
+use super::editing::{cluster, manner};
+use super::text::wrapped;
+use crate::arguments::Connection;
+use crate::target;
+
+pub(super) fn capacity(
+    connection: &Connection,
+    hosts_lost: Option<usize>,
+    json: bool,
+) -> anyhow::Result<ExitCode> {
+    let report =
+        cluster(target::connect(connection)?, manner(false, &[]), "capacity").capacity(hosts_lost)?;
+    if json {
+        outln!("{:#}", to_json(&report));
+    } else {
+        tell(&report);
+    }
+    Ok(ExitCode::from(u8::from(!report.holds())))
+}
+
+fn to_json(report: &CapacityReport) -> Value {
+    let hosts =
+        report.hosts.iter().map(|one| json!({ "host": one.host, "total": one.total, "used": one.used }));
+    let shortfalls = report.shortfalls.iter().map(|(one, advice)| {
+        let overloaded = one.overloaded.iter().map(|(host, lacks)| json!({ "host": host, "lacks": lacks }));
+        json!({ "lost": one.lost, "stranded": one.stranded, "overloaded": Value::from_iter(overloaded), "advice": advice })
+    });
+    json!({
+        "holds": report.holds(),
+        "hosts_lost": report.hosts_lost,
+        "keeps_quorum": report.keeps_quorum(),
+        "hosts": Value::from_iter(hosts),
+        "shortfalls": Value::from_iter(shortfalls),
+        "unsized": report.unsized_vms,
+    })
+}
+
+fn share(host: &HostLoad, kind: &str) -> String {
+    let total = host.total.get(kind).map_or("?".to_owned(), i64::to_string);
+    format!("{} of {total}", host.used.get(kind).unwrap_or(&0))
+}
+
+fn tell_unsized(vms: &[String]) {
+    if !vms.is_empty() {
+        let fix = format!("Run `hafen vm import NAME`, or set the utilization {MEMORY} and {CPU}");
+        out!("{}", wrapped("", &format!("The size of {} is not known. {fix}.", names(vms))));
+    }
+}
+
+fn tell(report: &CapacityReport) {
+    outln!("{:<16} {:>20} {:>14}", "HOST", "MEMORY (MiB)", "VIRTUAL CPUS");
+    for host in &report.hosts {
+        outln!("{:<16} {:>20} {:>14}", host.host, share(host, MEMORY), share(host, CPU));
+    }
+    outln!();
+    let loss = if report.hosts_lost == 1 {
+        "any one host".to_owned()
+    } else {
+        format!("any {} hosts", report.hosts_lost)
+    };
+    if report.holds() {
+        outln!("All virtual machines have a place after the loss of {loss}.");
+    }
+    if !report.keeps_quorum() {
+        outln!("After the loss of {loss}, the rest has no quorum and runs nothing. See `hafen quorum`.");
+    } else if 2 * report.votes.0 == report.votes.1 && report.votes.1 > 2 {
+        outln!("Only half of the hosts would be left. They have quorum only with a quorum device.");
+    }
+    for (shortfall, advice) in &report.shortfalls {
+        out!("{}", wrapped("Problem: ", &format!("{shortfall}.")));
+        advice.iter().for_each(|line| out!("{}", wrapped("  ", &format!("{line}."))));
+    }
+    tell_unsized(&report.unsized_vms);
+}
+
+pub(super) fn balance(connection: &Connection, apply: bool, json: bool) -> anyhow::Result<ExitCode> {
+    let mut cluster = cluster(target::connect(connection)?, manner(false, &[]), "balance");
+    let (balance, unsized_vms) = cluster.balance()?;
+    if json {
+        let moves = balance
+            .moves
+            .iter()
+            .map(|one| json!({ "vm": one.resource, "from": one.from, "to": one.to, "reason": one.reason }));
+        outln!(
+            "{:#}",
+            json!({ "moves": Value::from_iter(moves), "immovable": balance.immovable, "unsized": unsized_vms })
+        );
+        return Ok(ExitCode::SUCCESS);
+    }
+    for shift in &balance.moves {
+        outln!("Move {} from {} to {}:\n  {}.", shift.resource, shift.from, shift.to, shift.reason);
+        if apply {
+            cluster.shift(shift)?;
+        }
+    }
+    match (balance.moves.is_empty(), apply) {
+        (true, _) => outln!("No live migration would make the hosts more even."),
+        (false, true) => outln!("Done."),
+        (false, false) => outln!("To make these moves, run `hafen balance --apply`."),
+    }
+    if !balance.immovable.is_empty() {
+        let (vms, why) =
+            (names(&Vec::from_iter(balance.immovable)), "cannot migrate live and alone, or would not stay");
+        out!("{}", wrapped("", &format!("Not moved: {vms} {why}. See `hafen vm hosts NAME`.")));
+    }
+    tell_unsized(&unsized_vms);
+    Ok(ExitCode::SUCCESS)
+}

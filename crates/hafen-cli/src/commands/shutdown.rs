@@ -1,0 +1,33 @@
+//! `hafen shutdown`.
+
+use std::process::ExitCode;
+
+use hafen_scheduler::explain::names;
+
+use super::editing::{agree, cluster, manner};
+use crate::arguments::Connection;
+use crate::target;
+
+pub(super) fn all(connection: &Connection, power_off: bool, yes: bool) -> anyhow::Result<ExitCode> {
+    let mut cluster = cluster(target::connect(connection)?, manner(yes, &[]), "shutdown --all");
+    let then = if power_off { "power off all hosts" } else { "stop Hafen on all hosts" };
+    agree(yes, &format!("Shut down all virtual machines and resources, and {then}?"))?;
+    let missed = cluster.shut_down_all(power_off)?;
+    if !missed.is_empty() {
+        eprintln!("warning: not in the cluster now, and not shut down: {}", names(&missed));
+    }
+    outln!("Everything is shutting down. `hafen shutdown --cancel` takes that back.");
+    cluster.await_shutdown()?;
+    outln!("Everything has stopped, and this host has left the cluster.");
+    Ok(ExitCode::SUCCESS)
+}
+
+pub(super) fn cancel(connection: &Connection) -> anyhow::Result<ExitCode> {
+    let missed =
+        cluster(target::connect(connection)?, manner(true, &[]), "shutdown --cancel").cancel_shutdown()?;
+    outln!("The cluster is not shutting down.");
+    if !missed.is_empty() {
+        outln!("Not in the cluster now: {}. Power on, or run `systemctl start hafen` there.", names(&missed));
+    }
+    Ok(ExitCode::SUCCESS)
+}

@@ -1,0 +1,242 @@
+//! Guests whose definitions the cluster keeps, from `hafen vm create` or `import` to `delete`.
+
+use std::fs;
+
+use hafen_lab::heartbeat::History;
+
+use crate::stand::{Stand, until};
+
+impl Stand {
+    /// The command fails with this status, says each of these, and leaves the configuration and the shared folder as they were.
+    #[track_caller]
+    fn refuses(&self, host: &str, command: &str, status: u8, words: &[&str]) {
+        let state = || self.run(host, &format!("hafen config show; ls -A {}", self.shared()));
+        let (before, said) = (state(), self.said(host, command));
+        assert!(said.ends_with(&format!("exit {status}")), "{command}: {said}");
+        assert!(words.iter().all(|word| said.contains(word)), "{command} does not say {words:?}: {said}");
+        assert_eq!(state(), before, "{command}");
+    }
+
+    #[track_caller]
+    fn says(&self, host: &str, command: &str, words: &str) {
+        let said = self.run(host, command);
+        assert!(said.contains(words), "{command} does not say '{words}': {said}");
+    }
+
+    fn shared(&self) -> String {
+        self.lab.layout().shared().display().to_string()
+    }
+
+    /// The options with which a new machine boots the lab's guest.
+    fn boots(&self, name: &str) -> String {
+        let (guest, serial) = (self.lab.layout().guest(), self.lab.layout().guest_serial(name));
+        let (guest, serial) = (guest.display(), serial.display());
+        format!(
+            "--kernel {guest}/kernel --initrd {guest}/initrd --append 'console=ttyS0 quiet hafen.name={name}' --serial {serial}"
+        )
+    }
+
+    fn host_of(&self, asked: &str, vm: &str) -> String {
+        self.run(asked, "hafen crm_resource --wait");
+        self.status(asked)
+            .resources
+            .iter()
+            .filter(|one| one.id == vm)
+            .flat_map(|one| one.hosts.clone())
+            .collect()
+    }
+
+    /// How often a guest has booted, and how often it has shut down cleanly.
+    fn lives(&self, vm: &str) -> (usize, usize) {
+        let mut history = History::read(self.lab.layout(), vm).expect("read");
+        assert_eq!(history.doubles(), Vec::<String>::new(), "{vm}");
+        history.beats.dedup_by(|one, other| one.boot == other.boot);
+        let serial = fs::read(self.lab.layout().guest_serial(vm)).unwrap_or_default();
+        (history.beats.len(), String::from_utf8_lossy(&serial).matches("BYE name=").count())
+    }
+}
+
+pub(crate) fn from_create_to_delete() -> Option<()> {
+    let stand = Stand::cluster(2)?;
+    let (shared, boots) = (stand.shared(), stand.boots("vm1"));
+    let create = format!(
+        "hafen vm create vm1 --memory 160M --max-memory 192M --disk 2M --folder {shared} --bridge br0 {boots}"
+    );
+    stand.says("host2", &format!("{create} --dry-run && test ! -e {shared}/vm1-disk1.img"), "Make the disk");
+    stand.run("host2", &create);
+    let first = stand.host_of("host1", "vm1");
+    let (first, second) = (first.as_str(), if first == "host1" { "host2" } else { "host1" });
+    until("vm1 boots", || stand.lives("vm1").0 == 1);
+    stand.says(second, "hafen vm list", "160 MiB");
+    stand.says(second, "timeout 60 hafen vm console vm1 </dev/null | grep -m 1 HB", "name=vm1");
+    let viewer = "until exec 3</dev/tcp/127.0.0.1/5999; do sleep 0.2; done; head -c 3 <&3";
+    stand.says(
+        second,
+        &format!("hafen vm screen vm1 --port 5999 & timeout 60 bash -c '{viewer}'; kill $!"),
+        "RFB",
+    );
+
+    stand.run(second, "hafen vm resize vm1 --memory 176M");
+    until("its memory has grown", || stand.run(first, "virsh dommemstat vm1").contains("actual 180224"));
+    stand.run(
+        first,
+        &format!("truncate -s 1M {shared}/more.img && virsh attach-disk vm1 {shared}/more.img vdb"),
+    );
+    until("the disk is reported", || stand.said(second, "hafen status").contains("hafen vm accept vm1"));
+    stand.says(second, "hafen vm accept vm1 && hafen vm show vm1 --history", "more.img");
+    until("the report is gone", || !stand.said(second, "hafen status").contains("hafen vm accept vm1"));
+    stand.run(second, "EDITOR='sed -i s/quiet/quiet\\ edited/' hafen vm edit vm1");
+    stand.run(first, &format!("hafen vm migrate vm1 {second}"));
+    assert_eq!((stand.host_of(first, "vm1").as_str(), stand.status(first).failures), (second, Vec::new()));
+
+    stand.run(first, "hafen vm migrate vm1 --clear");
+    stand.lab.power().off(second).expect("off");
+    until("vm1 boots again", || stand.lives("vm1").0 == 2);
+    for part in ["more.img", "quiet edited"] {
+        stand.says(first, "virsh dumpxml vm1", part);
+    }
+    stand.reboot(&[]);
+    assert_eq!(stand.lives("vm1"), (2, 0));
+    stand.refuses(first, "hafen vm clone vm1 copy", 65, &["must be off"]);
+    stand.run(first, "hafen vm stop vm1 && hafen crm_resource --wait && hafen vm clone vm1 copy");
+    stand.run(first, &format!("cmp {shared}/vm1-disk1.img {shared}/copy-disk1.img"));
+    stand.says(first, "hafen vm delete vm1 --delete-disks && hafen vm delete copy", "are kept");
+    assert_eq!(stand.run(first, &format!("cd {shared} && ls *.img")), "copy-disk1.img\ncopy-disk2.img");
+    assert!(!stand.run(first, "hafen config show").contains("vm1"));
+    Some(())
+}
+
+pub(crate) fn bad_input_changes_nothing() -> Option<()> {
+    let stand = Stand::cluster(2)?;
+    let shared = stand.shared();
+    stand.run(
+        "host1",
+        &format!("hafen vm create one --stopped --memory 64 --disk 1M --folder {shared} --bridge br0"),
+    );
+    stand.run("host1", &format!("ln -s one-disk1.img {shared}/link; ip link add br1 type bridge; truncate -s 1M /root/only /root/both"));
+    stand.run("host2", "truncate -s 1M /root/both");
+    let cases: [(&str, &[&str]); 11] = [
+        ("two --disk /root/only", &["On host2, the disk /root/only is missing", "shared storage"]),
+        ("two --disk /root/both", &["is not the one that host1 has"]),
+        ("two --disk 1M --folder /root", &["On host2, the folder /root is not the one"]),
+        ("two --disk 1M --iso /root/only", &["ISO image", "copy it to all hosts"]),
+        ("two --disk 1M --bridge br1", &["On host2, the bridge br1 is missing"]),
+        (&format!("two --disk {shared}/link"), &["two and one both have the disk"]),
+        ("two --disk 1M --memory 9T", &["the largest host has"]),
+        ("two --disk 1M --cpus 900", &["900 CPUs"]),
+        ("two --disk 1M --disk 900T", &["are free"]),
+        ("one --disk 1M", &["exists already"]),
+        ("a/b --disk 1M", &["a/b"]),
+    ];
+    for (options, words) in cases {
+        stand.refuses("host1", &format!("hafen vm create --kvm {options}"), 65, words);
+    }
+    let edited =
+        |change: &str, command: &str| format!("hafen vm show one | sed '{change}' | hafen vm {command} -");
+    stand.refuses(
+        "host1",
+        &edited("s/>one</>two</; /uuid/d; s/disk1/disk2/; /<disk/,/<.disk>/d", "import"),
+        65,
+        &["MAC address"],
+    );
+    stand.refuses("host1", &edited("s/<acpi/<apci/", "edit one --file"), 65, &["libvirt refuses it"]);
+    stand.refuses("host1", "hafen vm import /dev/zero", 65, &["larger than"]);
+    assert_eq!(stand.run("host1", "virsh list --all --name"), "");
+
+    stand.says(
+        "host1",
+        "hafen vm create --kvm tied --stopped --disk /root/only --restrict",
+        "kept off host2",
+    );
+    stand.refuses("host1", "hafen vm migrate tied host2", 65, &["/root/only is missing"]);
+    stand.run("host1", "hafen crm configure property capacity-policy=refuse && hafen capacity");
+    stand.refuses(
+        "host1",
+        "hafen vm start tied",
+        65,
+        &["capacity-policy", "without host1, tied would not run"],
+    );
+    stand.run("host1", "hafen crm configure property capacity-policy=warn");
+    stand.says("host1", "hafen vm start tied", "tied would not run");
+    stand.refuses(
+        "host1",
+        "hafen crm_resource --wait && hafen capacity",
+        1,
+        &["without host1, tied would not run"],
+    );
+    stand.said("host1", "hafen crm configure property maintenance-mode=true");
+    stand.lab.power().off("host2").expect("off");
+    stand.refuses("host1", "hafen vm import --all", 75, &["every host must tell"]);
+    Some(())
+}
+
+/// A host with five machines of different kinds joins a cluster, a host is lost, the others are drained, and all shut down together.
+pub(crate) fn five_machines_join_a_cluster() -> Option<()> {
+    let stand = Stand::bare(3)?;
+    let shared = stand.shared();
+    stand.run(
+        "host1",
+        &format!("truncate -s 1M /root/setup.iso && qemu-img create -f qcow2 {shared}/data.qcow2 8M"),
+    );
+    let more = |xml: String, device: &str| xml.replace("</devices>", &format!("{device}</devices>"));
+    let qcow2 = format!(
+        "<disk type='file'><driver type='qcow2'/><source file='{shared}/data.qcow2'/><target dev='vdb'/></disk>"
+    );
+    let cd = "<disk type='file' device='cdrom'><source file='/root/setup.iso'/><target dev='hdc'/></disk>";
+    let files = [
+        stand.define(1, |xml| xml),
+        stand.define(2, |xml| more(xml.replace("'pc'", "'q35'").replace(">96<", ">128<"), &qcow2)),
+        stand.define(3, |xml| xml.replace("quiet", "quiet hafen.ignore_button=1")),
+        stand.define(4, |xml| more(xml, cd)),
+        stand.define(5, |xml| xml),
+    ];
+    let [one, two, three, four, five] = &files;
+    stand.run(
+        "host1",
+        &format!("for file in {one} {two} {four} {five}; do virsh define $file; done; virsh create {three}"),
+    );
+    stand.run("host1", "virsh autostart vm1 && virsh start vm1 && virsh start vm2 && virsh start vm4");
+    let running = ["vm1", "vm2", "vm3", "vm4"];
+    let all_lives = || running.map(|vm| stand.lives(vm));
+    until("they boot", || all_lives() == [(1, 0); 4]);
+    stand.form_cluster();
+
+    let said = stand.said("host2", "hafen vm import --all");
+    assert!(
+        said.contains("On host2 and host3, the ISO image /root/setup.iso is missing")
+            && said.ends_with("exit 65"),
+        "{said}"
+    );
+    stand.run("host1", "virsh change-media vm4 hdc --eject --force --live --config && hafen vm import --all");
+    stand.run("host1", "hafen crm configure show vm3 | sed 's/stop timeout=180s/stop timeout=20s/; s/op stop interval=0s timeout=180s/op stop timeout=20s/' | hafen crm configure load update -");
+    assert_eq!(running.map(|vm| stand.host_of("host2", vm)), ["host1"; 4]);
+    assert_eq!(
+        (stand.host_of("host2", "vm5"), stand.run("host1", "virsh list --all --persistent --name")),
+        Default::default()
+    );
+    stand.says("host2", "hafen capacity && hafen balance --apply", "All virtual machines have a place");
+    assert_eq!(all_lives(), [(1, 0); 4]);
+
+    for host in ["host1", "host2", "host3"] {
+        stand.signal(host, &["hafen", "daemon"], hafen_sys::Signal::TERM);
+        until("it is drained", || stand.processes(host, &["hafen", "daemon"]).is_empty());
+        stand.reboot(&[host]);
+    }
+    assert_eq!((all_lives(), stand.status("host1").fencings), ([(1, 0); 4], Vec::new()));
+    let lost = stand.host_of("host1", "vm1");
+    let moved = running.map(|vm| usize::from(stand.host_of("host1", vm) == lost));
+    stand.lab.power().off(&lost).expect("off");
+    until("they boot again", || all_lives() == moved.map(|more| (1 + more, 0)));
+    stand.reboot(&[]);
+
+    let fencings = stand.status("host1").fencings.len();
+    stand.run("host2", "hafen shutdown --all");
+    until("all have left", || {
+        stand.hosts().all(|host| stand.processes(host, &["hafen", "daemon"]).is_empty())
+    });
+    assert_eq!(all_lives().map(|(_, clean)| clean), [1, 1, 0, 1]);
+    stand.reboot(&["host1", "host2", "host3"]);
+    until("all start again", || all_lives().map(|(boots, _)| boots) == moved.map(|more| 2 + more));
+    assert_eq!(stand.status("host1").fencings.len(), fencings);
+    Some(())
+}
