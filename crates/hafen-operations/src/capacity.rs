@@ -182,7 +182,7 @@ impl Cluster {
         let wish = Wish { until: i64::try_from(now() + MOVE_SECONDS).ok(), ..Wish::default() };
         let Some(moving) = self.move_to(resource, to, &wish)?.moving() else { return Ok(()) };
         let passing = Passing::new(moving, &self.cib(false)?);
-        let status = self.quiet(&format!("{resource} to reach {to}"))?;
+        let status = self.quiet(&format!("{resource} to reach {to}"), MOVE_SECONDS)?;
         self.change_unasked(|cib| Ok::<_, Failure>(passing.remove_from(cib)))?;
         if status.resources.iter().any(|one| one.id == *resource && one.hosts == [to.as_str()]) {
             return Ok(());
@@ -190,9 +190,13 @@ impl Cluster {
         Err(Failure::Machine(format!("{resource} did not reach {to}. `hafen status` says why")))
     }
 
-    /// The status when the cluster has done what it can, or after the time of a move.
-    pub(crate) fn quiet(&mut self, what: &str) -> Result<hafen_protocol::client::StatusReport, Failure> {
-        let (_waiting, end) = (Waiting::new(what), now() + MOVE_SECONDS);
+    /// The status when the cluster has done what it can, or after so many seconds.
+    pub(crate) fn quiet(
+        &mut self,
+        what: &str,
+        seconds: u64,
+    ) -> Result<hafen_protocol::client::StatusReport, Failure> {
+        let (_waiting, end) = (Waiting::new(what), now() + seconds);
         loop {
             let status = self.running()?.status()?;
             if status.waiting_for.is_none() || !status.quorate || now() >= end {

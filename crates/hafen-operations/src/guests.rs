@@ -22,6 +22,9 @@ use crate::cluster::now;
 use crate::hypervisor::{NewFile, Question};
 use crate::{Cluster, Failure, merged, reconfigured};
 
+/// So long an import waits for the probes.
+const PROBE_SECONDS: u64 = 20;
+
 /// A change that all hosts were asked about.
 pub struct Prepared {
     /// What will be done, and what to know about it.
@@ -124,6 +127,14 @@ impl Cluster {
                     .for_each(|path| drop(change.hosts.ask::<()>(&home, &Question::Remove(path))));
                 return Err(failure);
             }
+        }
+        let is_imported = |(id, guest): &(String, Guest)| {
+            change.base.resource(id).is_none()
+                && change.hosts.running(&guest.name).is_ok_and(|place| place.is_some())
+        };
+        if change.guests.iter().any(is_imported) {
+            // Until it is probed, it would be listed as stopped.
+            let _ = self.quiet("the cluster to find the guests", PROBE_SECONDS);
         }
         let failed = change.afterwards.iter().filter_map(|(host, question, meaning)| {
             change.hosts.ask::<()>(host, question).err().map(|why| format!("{meaning} ({why})"))

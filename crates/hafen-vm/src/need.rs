@@ -69,6 +69,9 @@ impl Need {
     /// How to meet it.
     pub fn fix(&self) -> &'static str {
         match self {
+            Self::Path(_, volume) if !volume.starts_with('/') => {
+                "Its pool must be on shared storage, and be defined, started and refreshed there (`virsh pool-refresh`)"
+            }
             Self::Path(Role::Disk | Role::Folder, _) => {
                 "Put it on shared storage, with the same path on all hosts"
             }

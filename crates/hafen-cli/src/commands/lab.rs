@@ -80,7 +80,7 @@ pub(super) fn spec(options: &LabOptions, vms: u32) -> anyhow::Result<LabSpec> {
 /// The folder with the guests' kernel, where there are guests.
 pub(super) fn guest_folder(given: Option<&PathBuf>, vms: u32) -> Option<PathBuf> {
     let folder = given.cloned().or_else(|| std::env::var_os(GUEST_VARIABLE).map(PathBuf::from));
-    (vms > 0).then(|| folder.unwrap_or_else(|| PathBuf::from(GUEST_DEFAULT)))
+    (vms > 0 || given.is_some()).then(|| folder.unwrap_or_else(|| PathBuf::from(GUEST_DEFAULT)))
 }
 
 fn up(layout: &Layout, options: &LabUp) -> anyhow::Result<()> {

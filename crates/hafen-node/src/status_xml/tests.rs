@@ -271,10 +271,15 @@ fn whether_something_arrived_is_asked_where_the_host_that_sent_it_is_away() {
     let mut target = HostStatus::default();
     ended(&mut target, &order("monitor", 0, 2, 7), 7);
     history::record_arriving(&mut target, &migrate_to);
-    for (host_state, is_known) in
-        [(HostState::Member, true), (HostState::Unclean { cause: "lost".into() }, false)]
+    let lost = HostState::Unclean { cause: "lost".into() };
+    // What was deleted would never be probed, so it counts as found.
+    for (host_state, id, is_known) in
+        [(HostState::Member, "dummy", true), (lost.clone(), "dummy", false), (lost, "other", true)]
     {
-        let mut cib = Cib::parse("<cib><configuration/><status/></cib>").expect("a CIB");
+        let xml = format!(
+            "<cib><configuration><resources><primitive id='{id}'/></resources></configuration><status/></cib>"
+        );
+        let mut cib = Cib::parse(&xml).expect("a CIB");
         let sender =
             HostSnapshot { host: HostId(1), uname: "node1", host_state: &host_state, status: &source };
         let here =

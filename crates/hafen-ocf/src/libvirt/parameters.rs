@@ -17,7 +17,8 @@ const DESCRIPTIONS: [Description; 11] = [
         None,
         false,
         "Domain XML file",
-        "Absolute path of the domain's XML, as `virsh dumpxml --inactive --security-info` prints it. It must be the same on all hosts. A definition in the cluster (`hafen vm import`) counts before it."
+        "Absolute path of the domain's XML, as `virsh dumpxml --inactive --security-info` prints it. It must be the same on all hosts. \
+         A definition in the cluster (`hafen vm import`) counts before it."
     ),
     parameter!(
         "name",

@@ -7,6 +7,9 @@ use super::{Prepared, refuse};
 use crate::hypervisor::Question;
 use crate::{Cluster, Failure, Switch};
 
+/// So long a deletion waits for the stop.
+const STOP_SECONDS: u64 = 1800;
+
 impl Prepared {
     /// The files that only this guest has, and a host that reaches them.
     fn own_files(&mut self, vm: &str) -> Result<(String, Vec<String>), Failure> {
@@ -55,7 +58,7 @@ impl Cluster {
             self.prepare()?.hosts.must_be_complete()?;
         }
         self.switch(&[vm], Switch::Stop)?;
-        let status = self.quiet(&format!("{vm} to shut down"))?;
+        let status = self.quiet(&format!("{vm} to shut down"), STOP_SECONDS)?;
         let mut change = self.prepare()?;
         let name = Guest::stored(&change.base, vm).and_then(Result::ok).unwrap_or_default().name;
         if status.resources.iter().any(|one| one.id == vm && !one.hosts.is_empty())
