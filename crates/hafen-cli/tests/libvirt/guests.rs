@@ -214,6 +214,7 @@ pub(crate) fn five_machines_join_a_cluster() -> Option<()> {
         (stand.host_of("host2", "vm5"), stand.run("host1", "virsh list --all --persistent --name")),
         Default::default()
     );
+    stand.says("host1", "cat /etc/libvirt/qemu/vm5.xml.before-hafen", "<name>vm5</name>");
     stand.says("host2", "hafen capacity && hafen balance --apply", "All virtual machines have a place");
     assert_eq!(all_lives(), [(1, 0); 4]);
 

@@ -1,10 +1,16 @@
 //! Quorum: how long a host waits before it acts on its loss, and on its return.
 
+use std::collections::BTreeSet;
+
+use hafen_cib::views::{Resource, ResourceKind};
+use hafen_cib::{Cib, Element};
+
 use super::Node;
 use super::log::Cause;
 use crate::events;
+use crate::history::may_be_active;
 use crate::membership::Phase;
-use crate::replica::HostState;
+use crate::replica::{HostRecord, HostState};
 
 /// A quorum that is lost may be back at once: resources are not stopped before this has passed, in milliseconds.
 const QUORUM_LOST_PAUSE_MS: u64 = 2_000;
@@ -57,6 +63,39 @@ impl Node {
         let waits = |_: &u64| stops && self.quorum_lost_at.is_some() && !self.runs_nothing();
         let at = self.quorum_pause_ends().filter(waits)?;
         Some((at - self.now.monotonic_ms).div_ceil(1_000))
+    }
+
+    /// A group that was migrating can be split between two parts. Its members here would wait for the stop of later ones on a lost
+    /// host, which never comes without quorum. So the plan is not told of those. It only stops, so it cannot start them either.
+    pub(super) fn free_split_groups(&self, cib: &mut Cib) {
+        if self.quorate()
+            || !matches!(
+                self.replica.properties().no_quorum_policy.as_deref(),
+                None | Some("stop" | "demote")
+            )
+        {
+            return;
+        }
+        let is_lost = |record: &&HostRecord| matches!(record.state, HostState::Unclean { .. });
+        let is_here = |id: &&str| {
+            let mut present = self.replica.hosts.values().filter(|record| record.state == HostState::Member);
+            present.any(|record| record.status.resources.get(*id).is_some_and(|one| may_be_active(one)))
+        };
+        let groups = self.replica.cib().top_resources().filter(|one| one.kind() == ResourceKind::Group);
+        let later: BTreeSet<&str> = groups
+            .flat_map(|group| group.children().map(Resource::id).skip_while(|id| !is_here(id)).skip(1))
+            .collect();
+        let lost: BTreeSet<&str> =
+            self.replica.hosts.values().filter(is_lost).map(|record| record.uname.as_str()).collect();
+        let states = cib
+            .node_states()
+            .filter(|state| state.attribute("uname").is_some_and(|name| lost.contains(name)));
+        let histories = states.flat_map(Element::descendants).filter(|one| one.name() == "lrm_resource");
+        let hidden: Vec<_> = histories
+            .filter(|one| one.id().is_some_and(|id| later.contains(id)))
+            .map(Element::node)
+            .collect();
+        hidden.into_iter().for_each(|node| cib.document_mut().remove(node));
     }
 
     /// What a host without quorum is about to do with what it runs, as the end of a status line.

@@ -102,7 +102,13 @@ impl Replica {
             history::record_stay(status, order);
             let before = status.broken_migrations.get(&order.resource).map_or(0, |broken| broken.count);
             let (failure, count) = (result.clone(), before.saturating_add(1));
-            let broken = BrokenMigration { failure, next: Some(Step::Abort), trouble: None, count };
+            let broken = BrokenMigration {
+                failure,
+                next: Some(Step::Abort),
+                trouble: None,
+                count,
+                arrived_late: false,
+            };
             status.broken_migrations.insert(order.resource.clone(), broken);
             return Some(Progress::Open);
         }
@@ -120,7 +126,12 @@ impl Replica {
     fn step_ended(&mut self, step: Step, result: &OperationResult) -> Option<Progress> {
         let (source, broken) =
             self.broken_by(&result.order).filter(|(_, broken)| broken.next == Some(step))?;
-        let next = after(step, found_by(result));
+        let mut next = after(step, found_by(result));
+        if (step, found_by(result)) == (Step::Resume, Some(Found::Left))
+            && !std::mem::replace(&mut broken.arrived_late, true)
+        {
+            next = Ok(Step::Discard);
+        }
         broken.next = next.ok();
         broken.trouble = (next == Ok(step)).then(|| result.exit_reason.clone());
         let failure = broken.failure.clone();

@@ -137,6 +137,35 @@ fn a_complete_copy_is_resumed_after_the_source_has_destroyed_its_own() {
 }
 
 #[test]
+fn a_copy_that_arrives_after_it_was_looked_for_is_destroyed_too() {
+    let mut world =
+        broken("", &[(1, "abort", UNKNOWN), (2, "inspect", Found::Absent as i32), (1, "resume", LEFT)]);
+    assert_eq!(
+        done_after(&mut world, 15),
+        "1 to, 1 abort, 2 inspect, 2 discard, 1 resume, 2 discard, 1 resume"
+    );
+}
+
+#[test]
+fn a_host_without_quorum_stops_its_part_of_a_group_that_was_migrating() {
+    let member = |id| format!(r#"<primitive id="{id}" class="ocf" provider="hafen" type="libvirt"/>"#);
+    let meta =
+        r#"<meta_attributes id="m"><nvpair id="m1" name="allow-migrate" value="true"/></meta_attributes>"#;
+    let group =
+        format!(r#"<group id="both">{meta}{}{}</group></resources>"#, member("first"), member("second"));
+    let mut world = World::new(3, &MACHINES.replace("</resources>", &group));
+    world.until("all run", |world| settled(world, 1) && running_on(world, "second").len() == 1);
+    let target = running_on(&world, "first")[0] % 3 + 1;
+    (world.agents.takes_ms, world.fencing_fails) = (Some(2000), true);
+    let xml = format!(r#"<rsc_location id="move" rsc="both" node="host{target}" score="INFINITY"/>"#);
+    change(&mut world, Edit::Put { section: "constraints".into(), xml });
+    world.until("the first has arrived", |world| running_on(world, "first") == [target]);
+    world.sequencer(hafen_protocol::sequencer::Input::Isolate(HostId(target)));
+    world.pass(60_000);
+    assert!(!world.runs(target, "first"), "{}", world.story());
+}
+
+#[test]
 fn no_answer_from_the_target_resumes_nothing_until_it_is_fenced() {
     let mut world = broken("", &[(1, "abort", HELD), (2, "inspect", UNKNOWN), (2, "discard", UNKNOWN)]);
     assert_eq!(done_after(&mut world, 15), "1 to, 1 abort, 2 inspect, 2 discard, 2 discard");

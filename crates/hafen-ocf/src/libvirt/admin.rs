@@ -145,6 +145,12 @@ impl Libvirt {
     pub(crate) fn release(&mut self, guest: &Guest) -> Result<(), String> {
         let Some(domain) = self.find(&guest.name)? else { return Ok(()) };
         self.0.disable_autostart(&domain)?;
+        let folder = if guest.hypervisor == Hypervisor::Kvm { "qemu" } else { "libxl" };
+        let file = format!("/etc/libvirt/{folder}/{}.xml", domain.name);
+        if fs::exists(&file).unwrap_or(false) {
+            fs::copy(&file, format!("{file}.before-hafen"))
+                .map_err(|error| format!("cannot keep a copy of {file}: {error}"))?;
+        }
         Ok(self.0.undefine(&domain)?)
     }
 }
