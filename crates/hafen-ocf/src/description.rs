@@ -40,6 +40,8 @@ pub(crate) struct Agent<'a> {
     pub(crate) long: &'a str,
     /// The parameter in which all resources differ.
     pub(crate) unique: &'a str,
+    /// The only parameters whose change needs a restart. None: all do.
+    pub(crate) fixed: Option<&'a [&'a str]>,
     pub(crate) parameters: &'a [Description],
     /// Name, and the advised timeout and interval in seconds.
     pub(crate) actions: &'a [(&'a str, u32, Option<u32>)],
@@ -68,7 +70,10 @@ impl Agent<'_> {
             } else {
                 String::new()
             };
-            let _ = writeln!(xml, "    <parameter name=\"{name}\" required=\"{required}\"{unique}>");
+            let reloadable =
+                if self.fixed.is_some_and(|fixed| !fixed.contains(&name)) { " reloadable=\"1\"" } else { "" };
+            let _ =
+                writeln!(xml, "    <parameter name=\"{name}\" required=\"{required}\"{unique}{reloadable}>");
             let _ = writeln!(xml, "      <longdesc lang=\"en\">{}</longdesc>", escaped(parameter.long));
             let _ = writeln!(xml, "      <shortdesc lang=\"en\">{}</shortdesc>", escaped(parameter.short));
             let default = parameter.default.map(|value| format!(" default=\"{}\"", escaped(value)));

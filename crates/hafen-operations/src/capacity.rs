@@ -73,7 +73,10 @@ pub(crate) fn set_value(
 
 /// Gives a host the sizes that it has none of.
 pub(crate) fn fill_host(cib: &mut Cib, host: &str, facts: &Facts) {
-    for (name, amount) in [(MEMORY, facts.memory_mib), (CPU, facts.cpus * CPUS_PER_THREAD)] {
+    // ocf:heartbeat:VirtualDomain gives its guests `host_memory` too. Where no host had any, they would be stopped.
+    for (name, amount) in
+        [(MEMORY, facts.memory_mib), ("host_memory", facts.memory_mib), (CPU, facts.cpus * CPUS_PER_THREAD)]
+    {
         if let Some(node) = cib.configured_node(host).filter(|node| node.utilization().get(name).is_none()) {
             set_value(cib, node.element().node(), "utilization", name, amount);
         }
@@ -117,6 +120,9 @@ impl Cluster {
         if may_fill {
             hosts = Hosts::survey(self, &cib)?;
             hosts.all.iter().for_each(|host| fill_host(&mut cib, host.name(), &host.facts));
+            if let Some(why) = hosts.silent.first() {
+                return Err(Failure::Silent(format!("the size of a host is not known: {why}")));
+            }
         }
         let mut unsized_vms = Vec::new();
         for vm in missing {

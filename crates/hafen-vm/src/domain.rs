@@ -37,9 +37,11 @@ fn sizes(domain: Element<'_>) -> Option<Sizes> {
         cells.filter_map(|cell| mib(cell, cell.attribute("memory")?)).reduce(u64::saturating_add)
     })?;
     let cpus = attribute(domain, "vcpu", "current").map(str::to_owned).or_else(|| text_of(domain, "vcpu"));
+    let is_fixed =
+        devices(domain).any(|one| one.name() == "memballoon" && one.attribute("model") == Some("none"));
     Some(Sizes {
         memory_mib: of("currentMemory")
-            .filter(|mib| (1..max_memory_mib).contains(mib))
+            .filter(|mib| !is_fixed && (1..max_memory_mib).contains(mib))
             .unwrap_or(max_memory_mib),
         max_memory_mib,
         cpus: cpus.map_or(Some(1), |cpus| cpus.parse().ok())?,

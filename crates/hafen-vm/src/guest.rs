@@ -206,18 +206,14 @@ impl Guest {
     }
 
     /// Adds a resource for it, as yet without the definition.
-    pub fn add_to(&self, cib: &mut Cib, assume_shared_storage: bool, meta: &[(&str, &str)]) -> NodeId {
+    pub fn add_to(&self, cib: &mut Cib, meta: &[(&str, &str)]) -> NodeId {
         let (id, resources) = (self.id(), cib.section_or_new("resources"));
         let document = cib.document_mut();
         let agent = if self.hypervisor == Hypervisor::Xl { "xen" } else { "libvirt" };
         let primitive = document.append_new(resources, "primitive").with("id", &id).with("class", "ocf");
         let primitive = primitive.with("provider", "hafen").with("type", agent).node();
         let mut parameters = vec![("name", self.name.as_str())];
-        parameters.extend(match self.hypervisor {
-            Hypervisor::LibvirtXen => Some(("uri", "xen:///system")),
-            Hypervisor::Kvm if assume_shared_storage => Some(("assume_shared_storage", "true")),
-            _ => None,
-        });
+        parameters.extend((self.hypervisor == Hypervisor::LibvirtXen).then_some(("uri", "xen:///system")));
         for (kind, pairs) in [("instance_attributes", &parameters[..]), ("meta_attributes", meta)] {
             append_set(document, primitive, kind, &free_id(document, &format!("{id}-{kind}")), pairs);
         }

@@ -81,7 +81,7 @@ impl Need {
             Self::Path(Role::Tpm, _) => {
                 "Shut the VM down, move that folder to shared storage, and mount it there on all hosts"
             }
-            Self::Path(Role::Iso, _) => "Eject it, or copy it to all hosts",
+            Self::Path(Role::Iso, _) => "Copy it to all hosts, or go without it",
             Self::Path(Role::File, _) => "Copy or install it there",
             Self::Bridge(_) => "Create it there",
             Self::Network(_) => {

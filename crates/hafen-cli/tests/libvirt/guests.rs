@@ -86,6 +86,7 @@ pub(crate) fn from_create_to_delete() -> Option<()> {
     stand.says(second, "hafen vm accept vm1 && hafen vm show vm1 --history", "more.img");
     until("the report is gone", || !stand.said(second, "hafen status").contains("hafen vm accept vm1"));
     stand.run(second, "EDITOR='sed -i s/quiet/quiet\\ edited/' hafen vm edit vm1");
+    stand.run(first, "hafen crm resource param vm1 set migration_speed 500 && hafen crm_resource --wait");
     stand.run(first, &format!("hafen vm migrate vm1 {second}"));
     assert_eq!((stand.host_of(first, "vm1").as_str(), stand.status(first).failures), (second, Vec::new()));
 
@@ -119,7 +120,7 @@ pub(crate) fn bad_input_changes_nothing() -> Option<()> {
         ("two --disk /root/only", &["On host2, the disk /root/only is missing", "shared storage"]),
         ("two --disk /root/both", &["is not the one that host1 has"]),
         ("two --disk 1M --folder /root", &["On host2, the folder /root is not the one"]),
-        ("two --disk 1M --iso /root/only", &["ISO image", "copy it to all hosts"]),
+        ("two --disk 1M --iso /root/only", &["ISO image", "Copy it to all hosts"]),
         ("two --disk 1M --bridge br1", &["On host2, the bridge br1 is missing"]),
         (&format!("two --disk {shared}/link"), &["two and one both have the disk"]),
         ("two --disk 1M --memory 9T", &["the largest host has"]),
@@ -142,6 +143,19 @@ pub(crate) fn bad_input_changes_nothing() -> Option<()> {
     stand.refuses("host1", &edited("s/<acpi/<apci/", "edit one --file"), 65, &["libvirt refuses it"]);
     stand.refuses("host1", "hafen vm import /dev/zero", 65, &["larger than"]);
     assert_eq!(stand.run("host1", "virsh list --all --name"), "");
+    let overlay = format!("cd {shared} && qemu-img create -f qcow2 -b one-disk1.img -F raw over.qcow2");
+    stand.says(
+        "host1",
+        &format!("{overlay} && hafen vm create linked --stopped --disk over.qcow2"),
+        "(qcow2)",
+    );
+    stand.run("host1", &format!("hafen vm delete one --delete-disks && test -e {shared}/one-disk1.img"));
+    stand.refuses(
+        "host1",
+        &format!("hafen vm create two --kvm --disk {shared}/link"),
+        65,
+        &["a backing file of linked"],
+    );
 
     stand.says(
         "host1",

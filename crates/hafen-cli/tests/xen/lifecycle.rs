@@ -75,9 +75,11 @@ fn a_broken_xl_never_means_stopped() {
 fn a_host_that_booted_without_xen_has_no_guests() {
     let [a, _] = hosts();
     a.write("list-fails", "");
-    a.write("sys/bus/pci", "");
+    a.write("sys/bus/xen", "");
     a.remove("sys/hypervisor/properties/features");
     a.gives("monitor", 7).says("start", 5, "does not run Xen").gives("stop", 0);
+    a.write("sys/class/misc/xen!xenbus", "");
+    a.gives("monitor", 1);
 }
 
 #[test]

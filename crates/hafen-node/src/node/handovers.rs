@@ -186,6 +186,13 @@ impl Node {
 
     /// How long a failed migration is not tried again, in milliseconds.
     fn retry_in_ms(&self, broken: &BrokenMigration) -> u64 {
+        // A drain tries once before it shuts the guest down.
+        if self
+            .drain_began_ms(broken.failure.order.host)
+            .is_some_and(|since_ms| broken.failure.ended_wall_ms < since_ms)
+        {
+            return 0;
+        }
         retry_pause_ms(broken).saturating_sub(self.now.wall_ms.abs_diff(broken.failure.ended_wall_ms))
     }
 

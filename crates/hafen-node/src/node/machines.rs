@@ -55,10 +55,15 @@ impl Node {
         }
     }
 
+    /// When a host began to shut down, on the wall clock.
+    pub(super) fn drain_began_ms(&self, host: HostId) -> Option<u64> {
+        let since = self.replica.hosts.get(&host)?.status.attributes.get("shutdown")?;
+        Some(since.parse::<u64>().ok().filter(|since| *since > 0)?.saturating_mul(1000))
+    }
+
     /// How long a host that shuts down may still migrate.
     pub(super) fn drain_left_ms(&self, host: HostId) -> Option<u64> {
-        let since = self.replica.hosts.get(&host)?.status.attributes.get("shutdown")?;
-        let since_ms = since.parse::<u64>().ok().filter(|since| *since > 0)?.saturating_mul(1000);
+        let since_ms = self.drain_began_ms(host)?;
         Some(match self.replica.cib().property_duration_ms("drain-timeout") {
             0 => u64::MAX,
             limit_ms => limit_ms.saturating_sub(self.now.wall_ms.saturating_sub(since_ms)),

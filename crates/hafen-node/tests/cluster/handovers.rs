@@ -122,6 +122,14 @@ fn it_is_stopped_and_started_only_where_that_is_allowed() {
 }
 
 #[test]
+fn a_drain_tries_once_more_before_it_shuts_the_guest_down() {
+    let mut world = broken("", &[]);
+    done_after(&mut world, 5);
+    world.ask(1, Request::Shutdown);
+    assert_eq!(done_after(&mut world, 10), format!("{ROLLED_BACK}, 1 stop, 2 start"));
+}
+
+#[test]
 fn a_complete_copy_is_resumed_after_the_source_has_destroyed_its_own() {
     let mut world = broken("", &[(1, "abort", HELD), (2, "inspect", HELD), (1, "release", UNKNOWN)]);
     assert_eq!(done_after(&mut world, 15), "1 to, 1 abort, 2 inspect, 1 release, 1 release");

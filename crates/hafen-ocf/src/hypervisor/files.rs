@@ -14,6 +14,10 @@ use rustix::io::Errno;
 use crate::libvirt::admin::virsh;
 
 const SCRATCH_DIR: &str = "/run/hafen/hypervisor";
+/// How a qcow2 image begins.
+pub(super) const QCOW2: &[u8] = b"QFI\xfb";
+/// libvirt's own limit.
+const BASES_MAXIMUM: usize = 200;
 const COPY_BYTES: usize = 1 << 20;
 
 /// A file that is removed when this is dropped.
@@ -56,6 +60,28 @@ pub(crate) fn real(path: &str) -> io::Result<PathBuf> {
         None if path.starts_with('/') => fs::canonicalize(path),
         None => Err(io::ErrorKind::NotFound.into()),
     }
+}
+
+/// The backing files under a qcow2 image, the nearest first. The last one may be missing.
+pub(super) fn bases(disk: &str) -> Vec<PathBuf> {
+    let base_of = |image: &PathBuf| {
+        let file = File::open(Some(image).filter(|image| image.is_file())?).ok()?;
+        let mut head = [0; 20];
+        file.read_exact_at(&mut head, 0).ok().filter(|()| head.starts_with(QCOW2))?;
+        let (at, length) = (
+            u64::from_be_bytes(head[8..16].try_into().ok()?),
+            u32::from_be_bytes(head[16..].try_into().ok()?),
+        );
+        // The format's own limit.
+        let mut name = vec![0; Some(length as usize).filter(|length| (1..1024).contains(length))?];
+        file.read_exact_at(&mut name, at).ok()?;
+        // A name with a protocol is no file.
+        let name =
+            String::from_utf8(name).ok().filter(|name| name.starts_with('/') || !name.contains(':'))?;
+        let base = image.parent()?.join(name);
+        Some(fs::canonicalize(&base).unwrap_or(base))
+    };
+    std::iter::successors(real(disk).ok(), base_of).skip(1).take(BASES_MAXIMUM).collect()
 }
 
 /// The folder that gets the marks for a path. A device has none.

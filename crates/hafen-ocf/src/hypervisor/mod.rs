@@ -71,6 +71,7 @@ fn answer(question: Question, files: &mut Files, attached: &mut Option<File>) ->
             let real = |path: String| files::real(&path).map_or(path, |real| real.display().to_string());
             json(Ok(paths.into_iter().map(real).collect::<Vec<_>>()))
         }
+        Question::Bases(paths) => json(Ok(paths.iter().map(|path| files::bases(path)).collect::<Vec<_>>())),
         Question::Complete(guest, _) if is_xl(&guest) => json(xl::check(&guest).map(|()| guest)),
         Question::Complete(guest, is_strict) => json(Libvirt::of(&guest)?.complete(&guest, is_strict)),
         Question::Live(guest) => {

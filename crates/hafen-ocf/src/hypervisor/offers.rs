@@ -8,14 +8,14 @@ use std::path::Path;
 use hafen_operations::hypervisor::Offer;
 use hafen_vm::{Need, Role};
 
-use super::files::{Files, Scratch, marked_folder, real};
+use super::files::{Files, QCOW2, Scratch, bases, marked_folder, real};
 use crate::libvirt::admin::virsh;
 
 /// The magic numbers of NFS, GFS2, OCFS2, AFS, SMB, CIFS, Ceph and GPFS.
 const SHARED_FILE_SYSTEMS: [u32; 8] =
     [0x6969, 0x0116_1970, 0x7461_636f, 0x6b41_4653, 0x517b, 0xff53_4d42, 0x00c3_6400, 0x4750_4653];
 const IMAGE_FORMATS: [(&[u8], &str); 5] = [
-    (b"QFI\xfb", "qcow2"),
+    (QCOW2, "qcow2"),
     (b"KDMV", "VMDK image"),
     (b"# Disk Desc", "VMDK image"),
     (b"vhdxfile", "VHDX image"),
@@ -113,6 +113,9 @@ fn of_path(role: Role, path: &str, marks: &[String], files: &Files) -> Result<Of
         }
         Role::Uefi | Role::Tpm | Role::Folder if !found.is_dir() => return Err("is not a folder".to_owned()),
         _ => {}
+    }
+    if let Some(base) = bases(path).into_iter().find(|base| !base.exists()) {
+        return Err(format!("lacks its backing file {}", base.display()));
     }
     let folder = marked_folder(&real).ok_or("is neither a file nor a block device")?;
     if let Some(error) = files.why_unmarked(folder) {

@@ -50,6 +50,8 @@ fn act(action: &str) -> Result<i32, AgentError> {
         "stop" => lifecycle::stop(&guest)?,
         "migrate_to" => verdict.and_then(|()| migration::migrate_to(&guest))?,
         "migrate_from" => migration::migrate_from(&guest)?,
+        // Each action reads its parameters anew. A failure here would restart the guest.
+        "reload-agent" => {}
         "validate-all" if guest.parameters.config.as_os_str().is_empty() => verdict?,
         "validate-all" => verdict.and_then(|()| Definition::read(&guest.parameters.config).map(drop))?,
         _ => {

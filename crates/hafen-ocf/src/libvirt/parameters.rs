@@ -95,12 +95,13 @@ const DESCRIPTIONS: [Description; 11] = [
     ),
 ];
 
-const ACTIONS: [(&str, u32, Option<u32>); 7] = [
+const ACTIONS: [(&str, u32, Option<u32>); 8] = [
     ("start", 90, None),
     ("stop", 120, None),
     ("monitor", 30, Some(10)),
     ("migrate_to", 600, None),
     ("migrate_from", 60, None),
+    ("reload-agent", 20, None),
     ("validate-all", 5, None),
     ("meta-data", 5, None),
 ];
@@ -119,6 +120,7 @@ pub(crate) fn metadata() -> String {
         short,
         long: LONG,
         unique: "config",
+        fixed: Some(&["config", "name", "uri"]),
         parameters: &DESCRIPTIONS,
         actions: &ACTIONS,
     }

@@ -25,8 +25,16 @@ Live migration needs the same paths on both hosts and a receiver (hafen ocf qemu
 /// The metadata as XML.
 pub fn to_xml() -> String {
     let short = "Runs a virtual machine in QEMU";
-    Agent { name: "qemu", short, long: LONG, unique: "name", parameters: &DESCRIPTIONS, actions: &ACTIONS }
-        .to_xml()
+    Agent {
+        name: "qemu",
+        short,
+        long: LONG,
+        unique: "name",
+        fixed: None,
+        parameters: &DESCRIPTIONS,
+        actions: &ACTIONS,
+    }
+    .to_xml()
 }
 
 #[cfg(test)]

@@ -88,12 +88,13 @@ const PARAMETERS: [Description; 10] = [
 ];
 
 /// Name, and the advised timeout and interval in seconds.
-const ACTIONS: [(&str, u32, Option<u32>); 7] = [
+const ACTIONS: [(&str, u32, Option<u32>); 8] = [
     ("start", 60, None),
     ("stop", 120, None),
     ("monitor", 30, Some(10)),
     ("migrate_to", 300, None),
     ("migrate_from", 60, None),
+    ("reload-agent", 20, None),
     ("validate-all", 20, None),
     ("meta-data", 5, None),
 ];
@@ -108,6 +109,14 @@ pub(crate) fn to_xml() -> String {
     let steps = Step::ALL.map(|step| (step.action(), Step::TIMEOUT_SECONDS, None));
     let actions = [&ACTIONS[..], &steps[..]].concat();
     let short = "Runs a Xen guest with xl";
-    Agent { name: "xen", short, long: LONG, unique: "xmfile", parameters: &PARAMETERS, actions: &actions }
-        .to_xml()
+    Agent {
+        name: "xen",
+        short,
+        long: LONG,
+        unique: "xmfile",
+        fixed: Some(&["xmfile", "name"]),
+        parameters: &PARAMETERS,
+        actions: &actions,
+    }
+    .to_xml()
 }

@@ -63,6 +63,8 @@ fn act(action: &str) -> Result<i32, AgentError> {
         "stop" => lifecycle::stop(&guest()?, &operation)?,
         "migrate_to" => validity.and_then(|()| migration::migrate_to(&guest()?, &operation))?,
         "migrate_from" => migration::migrate_from(&guest()?)?,
+        // Each action reads its parameters anew. A failure here would restart the guest.
+        "reload-agent" => {}
         "validate-all" if has_no_file => validity?,
         "validate-all" => {
             validity?;

@@ -123,7 +123,8 @@ pub(crate) fn is_no_xen_host() -> bool {
         Err(error) => {
             error.kind() == io::ErrorKind::NotFound
                 && sys.join("bus").exists()
-                && !sys.join("bus/xen").exists()
+                // Not `bus/xen`: Debian's kernel has that without Xen too.
+                && !sys.join("class/misc/xen!xenbus").exists()
         }
     }
 }

@@ -128,7 +128,8 @@ impl Cluster {
         let new = change.redefine(vm, old.resized(sizes).map_err(Failure::Machine)?, false, restrict)?;
         if new.sizes != sizes {
             return refuse(format!(
-                "the size of {vm} follows from its NUMA cells. Change them with `hafen vm edit {vm}`"
+                "{vm} cannot have that size. Without a balloon device, give --max-memory the same value. \
+                 NUMA cells are changed with `hafen vm edit {vm}`"
             ));
         }
         if let Some((host, found)) = change.hosts.running(&old.name)?.filter(|_| wish.memory_mib.is_some()) {

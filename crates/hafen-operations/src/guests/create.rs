@@ -125,7 +125,7 @@ impl Prepared {
             None => format!("  Make the disk {} of {}.", file.path, format_mib(file.mib)),
         }));
         self.files = Some((fit.home.clone(), files));
-        self.add(&guest, fit, meta);
+        self.add(&guest, meta);
         self.store(&guest.id(), guest, fit);
         Ok(())
     }

@@ -23,14 +23,16 @@ impl Prepared {
             &files.iter().map(need).collect(),
             &self.homes(vm, &[]),
         )?;
-        let others = self.hosts.others(&self.base, &guest.name).into_iter().flat_map(|(_, other)| {
+        let others = self.hosts.others(&self.base, &guest.name);
+        let bases = self.hosts.bases(&fit.home, &others)?;
+        let others = others.into_iter().flat_map(|(_, other)| {
             let needed = other
                 .needs
                 .into_iter()
                 .filter_map(|need| if let Need::Path(_, path) = need { Some(path) } else { None });
             needed.chain(other.disks.into_iter().map(|disk| disk.source)).chain(other.nvram)
         });
-        let used = self.hosts.resolve(&fit.home, others)?;
+        let used = self.hosts.resolve(&fit.home, others.chain(bases.into_keys()))?;
         files.retain(|path| fit.offers.contains_key(&need(path)));
         let real = self.hosts.resolve(&fit.home, files.into_iter())?.into_values();
         Ok((

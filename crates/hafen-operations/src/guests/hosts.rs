@@ -30,6 +30,8 @@ pub(crate) struct Hosts {
     pub(crate) all: Vec<Host>,
     /// Why the others do not.
     pub(super) absent: Vec<String>,
+    /// The same for those of them that are members.
+    pub(crate) silent: Vec<String>,
 }
 
 pub(super) fn in_parallel<I: Send, T: Send>(
@@ -67,10 +69,9 @@ impl Hosts {
         let guests = Question::Guests(
             virtual_machines(cib).iter().filter_map(|vm| file(cib, vm)).map(str::to_owned).collect(),
         );
-        let answers = in_parallel(status.hosts.iter().filter(|host| is_wanted(&host.name)), |host| {
-            if !host.is_member() {
-                return refuse(format!("{} is {}", host.name, host.state));
-            }
+        let (members, away): (Vec<_>, Vec<_>) =
+            status.hosts.iter().filter(|host| is_wanted(&host.name)).partition(|host| host.is_member());
+        let answers = in_parallel(members.into_iter(), |host| {
             let mut session = Session::open(client, &host.name)?;
             Ok(Host { facts: session.ask(&Question::Facts)?, guests: session.ask(&guests)?, session })
         });
@@ -79,9 +80,14 @@ impl Hosts {
             match answer {
                 Ok(host) => hosts.all.push(host),
                 Err(Failure::Daemon(error)) if error.kind() == "permission" => return Err(error.into()),
-                Err(failure) => hosts.absent.push(failure.to_string()),
+                Err(failure) => hosts.silent.push(failure.to_string()),
             }
         }
+        hosts.absent = away
+            .iter()
+            .map(|host| format!("{} is {}", host.name, host.state))
+            .chain(hosts.silent.clone())
+            .collect();
         Ok(hosts)
     }
 
@@ -105,7 +111,7 @@ impl Hosts {
         let mut copies = self.found().filter(|(_, found)| found.name == name && found.is_running);
         match (copies.next(), copies.next()) {
             (Some((one, _)), Some((other, _))) => refuse(format!(
-                "{name} runs on both {one} and {other}. Unless it is migrating, stop or rename one of them"
+                "{name} is on both {one} and {other}. If it is migrating, try again afterwards. If not, stop or rename one of them"
             )),
             (first, _) => Ok(first.map(|(host, found)| (host.to_owned(), found.clone()))),
         }
@@ -154,6 +160,21 @@ impl Hosts {
         Ok(paths.into_iter().zip(real).collect())
     }
 
+    /// The backing files of these guests' disks, each with the words for a guest that needs it.
+    pub(super) fn bases(
+        &mut self,
+        host: &str,
+        guests: &[(String, Guest)],
+    ) -> Result<BTreeMap<String, String>, Failure> {
+        let disks = guests
+            .iter()
+            .flat_map(|(words, guest)| guest.disks.iter().map(move |disk| (words, disk.source.clone())));
+        let (users, disks): (Vec<_>, Vec<_>) = disks.unzip();
+        let chains: Vec<Vec<String>> = self.ask(host, &Question::Bases(disks))?;
+        let pairs = chains.into_iter().zip(users);
+        Ok(pairs.flat_map(|(chain, user)| chain.into_iter().map(move |base| (base, user.clone()))).collect())
+    }
+
     /// Refuses a guest that has a disk, MAC address or UUID of another one.
     pub(super) fn must_be_unique(&mut self, cib: &Cib, home: &str, guest: &Guest) -> Result<(), Failure> {
         let (others, name) = (self.others(cib, &guest.name), &guest.name);
@@ -165,6 +186,13 @@ impl Hosts {
             guest.disks.iter().find(|disk| disk.is_exclusive() && !seen.insert(real(&disk.source)))
         {
             return refuse(format!("{name} has the disk {} twice", disk.source));
+        }
+        let bases = self.bases(home, &others)?;
+        let mut written = guest.disks.iter().filter(|disk| disk.role == Role::Disk).map(|disk| &disk.source);
+        if let Some((disk, other)) = written.find_map(|disk| Some((disk, bases.get(&real(disk))?))) {
+            return refuse(format!(
+                "{disk} is a backing file of {other}, which {name} would damage. Give {name} a copy"
+            ));
         }
         match others.iter().find_map(|(words, other)| Some((words, guest.clash(other, real)?))) {
             Some((other, what)) => {

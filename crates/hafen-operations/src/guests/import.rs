@@ -137,13 +137,12 @@ impl Prepared {
             }),
         );
         if resource.is_none() {
-            self.add(&guest, &fit, running.is_none().then_some(("target-role", "Stopped")).as_slice());
+            self.add(&guest, running.is_none().then_some(("target-role", "Stopped")).as_slice());
         }
-        // An older resource finds its guest by its file.
-        for host in holders
-            .into_iter()
-            .filter(|_| self.work.resource(&id).is_some_and(|one| one.instance_attribute("name").is_some()))
-        {
+        let file = self.work.resource(&id).and_then(|one| one.instance_attribute("xmfile"));
+        // The resource needs that file to find its guest.
+        let stays = file.is_some_and(|path| path.starts_with("/etc/xen/auto/"));
+        for host in holders.into_iter().filter(|_| !stays) {
             let meaning =
                 format!("{host} can still start {name} past the cluster. Run `hafen vm import {id}` again");
             self.afterwards.push((host, Question::Release(guest.clone()), meaning));

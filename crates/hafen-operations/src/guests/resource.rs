@@ -112,15 +112,9 @@ impl Prepared {
     }
 
     /// Adds a resource for a guest.
-    pub(super) fn add(&mut self, guest: &Guest, fit: &Fit, meta: &[(&str, &str)]) {
+    pub(super) fn add(&mut self, guest: &Guest, meta: &[(&str, &str)]) {
         let id = guest.id();
-        let primitive = guest.add_to(
-            &mut self.work,
-            fit.offers.values().any(|offer| offer.looks_local)
-                && fit.unfit().is_empty()
-                && self.hosts.all.len() > 1,
-            meta,
-        );
+        let primitive = guest.add_to(&mut self.work, meta);
         set_value(&mut self.work, primitive, "meta_attributes", "allow-migrate", true);
         if self
             .work
@@ -145,9 +139,16 @@ impl Prepared {
     pub(super) fn store(&mut self, id: &str, guest: Guest, fit: &Fit) {
         let Some(resource) = self.work.resource(id) else { return };
         let (primitive, is_alone) = (resource.element().node(), resource.parent().is_none());
+        let is_undecided = resource.instance_attribute("assume_shared_storage").is_none();
         if let Some(why) = self.why_immovable(&guest).filter(|_| resource.meta_boolean("allow-migrate")) {
             self.lines.push(format!("  It moves by shutdown and start, because {why}."));
             set_value(&mut self.work, primitive, "meta_attributes", "allow-migrate", false);
+        }
+        // The hosts have just shown what libvirt cannot tell.
+        let is_shared = fit.offers.values().any(|offer| offer.looks_local)
+            && self.hosts.all.len() > fit.unfit().len() + 1;
+        if guest.hypervisor == Hypervisor::Kvm && is_shared && is_undecided {
+            set_value(&mut self.work, primitive, "instance_attributes", "assume_shared_storage", true);
         }
         set_value(&mut self.work, primitive, "meta_attributes", DEFINITION, guest.packed());
         set_value(&mut self.work, primitive, "utilization", MEMORY, guest.sizes.memory_mib);

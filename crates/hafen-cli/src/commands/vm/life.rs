@@ -116,8 +116,12 @@ fn read(file: &str) -> anyhow::Result<Guest> {
 /// Without words, all guests.
 pub(super) fn import(words: &[String], how: &Previewed, connection: &Connection) -> anyhow::Result<()> {
     // A disk or a folder that is named like the guest may lie here, so a bare name is never a file.
-    let is_file =
-        |word: &str| word == "-" || word.contains('/') || word.contains('.') && Path::new(word).is_file();
+    let is_file = |word: &str| {
+        word == "-"
+            || word.contains('/')
+            || word.contains('.') && Path::new(word).is_file()
+            || word.ends_with(".xml")
+    };
     let one = |word: &String| match is_file(word) {
         true => read(word).map(|guest| Import::Given(Box::new(guest))),
         false => Ok(Import::Named(word.clone())),
@@ -126,6 +130,11 @@ pub(super) fn import(words: &[String], how: &Previewed, connection: &Connection)
     wanted.extend(words.is_empty().then_some(Import::All));
     let mut cluster = editing::cluster(target::connect(connection)?, manner(false, &[]), "vm import");
     let change = cluster.prepare_import(&wanted, how.restrict)?;
+    if words.is_empty() && change.is_empty() {
+        eprintln!(
+            "note: --all leaves out the guests that are resources already. Name those that start from a file."
+        );
+    }
     carry_out(&mut cluster, change, how)
 }
 
@@ -184,10 +193,8 @@ pub(super) fn edit(
     loop {
         run_editor(draft.path())?;
         let Err(error) = read(&path).and_then(apply) else { return Ok(()) };
-        if matches!(error.downcast_ref(), Some(Failure::Declined)) {
-            return Err(error);
-        }
-        if !at_terminal() || !asked(&format!("{}\nEdit again?", error_text(&error))) {
+        let is_final = matches!(error.downcast_ref(), Some(Failure::Declined | Failure::Outdated));
+        if is_final || !at_terminal() || !asked(&format!("{}\nEdit again?", error_text(&error))) {
             if fs::read_to_string(&path).is_ok_and(|text| text != old.text) && draft.keep().is_ok() {
                 eprintln!("Your text is kept in {path}.");
             }
@@ -205,6 +212,11 @@ pub(super) fn delete(
 ) -> anyhow::Result<()> {
     let mut cluster = cluster_of(vm, connection, &format!("vm delete {vm}"))?;
     let files = if with_disks == Some(false) { Vec::new() } else { cluster.deletable_files(vm)? };
+    if with_disks == Some(true) && files.is_empty() {
+        eprintln!(
+            "note: {vm} has no file of its own. Devices, CD images and what other guests use are never deleted."
+        );
+    }
     let list: String = files.iter().map(|file| format!("\n  {file}")).collect();
     let question = format!("Only {vm} uses these files:{list}\nDelete them too? That cannot be undone.");
     let deletes =
@@ -217,7 +229,7 @@ pub(super) fn delete(
     agree(yes, &what)?;
     cluster.delete_machine(vm, if deletes { &files } else { &[] })?;
     match (files.is_empty(), deletes) {
-        (true, _) => outln!("{vm} is deleted. No disk was."),
+        (true, _) => outln!("{vm} is deleted. Its disks are kept."),
         (false, true) => outln!("{vm} is deleted, and so are:{list}"),
         (false, false) => outln!("{vm} is deleted. These files are kept:{list}"),
     }
