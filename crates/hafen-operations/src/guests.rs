@@ -11,7 +11,7 @@ mod ties;
 use hafen_cib::Cib;
 use hafen_client::Waiting;
 use hafen_scheduler::{Preview, preview};
-use hafen_vm::{Guest, virtual_machine, virtual_machines};
+use hafen_vm::{Guest, VmAgent, virtual_machine, virtual_machines};
 
 pub use change::Resize;
 pub use create::{DiskWish, NewGuest, Storage};
@@ -59,7 +59,13 @@ fn refuse<T>(why: impl Into<String>) -> Result<T, Failure> {
 }
 
 fn stored(cib: &Cib, vm: &str) -> Result<Guest, Failure> {
-    virtual_machine(cib, vm).ok_or_else(|| Failure::NoSuchResource(vm.to_owned()))?;
+    if virtual_machine(cib, vm).ok_or_else(|| Failure::NoSuchResource(vm.to_owned()))?.agent
+        == VmAgent::HafenQemu
+    {
+        return refuse(format!(
+            "{vm} is a plain QEMU machine. Its definition is its parameters: `hafen crm configure edit {vm}`"
+        ));
+    }
     let missing = || {
         Err(format!("the cluster does not keep the definition of {vm}. `hafen vm import {vm}` changes that"))
     };

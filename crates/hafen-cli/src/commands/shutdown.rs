@@ -2,13 +2,18 @@
 
 use std::process::ExitCode;
 
+use hafen_applets::guard::at_terminal;
 use hafen_scheduler::explain::names;
 
 use super::editing::{agree, cluster, manner};
 use crate::arguments::Connection;
+use crate::exit::WrongInput;
 use crate::target;
 
 pub(super) fn all(connection: &Connection, power_off: bool, yes: bool) -> anyhow::Result<ExitCode> {
+    if !yes && !at_terminal() {
+        return Err(WrongInput("this shuts down the whole cluster. Scripts give --yes".to_owned()).into());
+    }
     let mut cluster = cluster(target::connect(connection)?, manner(yes, &[]), "shutdown --all");
     let then = if power_off { "power off all hosts" } else { "stop Hafen on all hosts" };
     agree(yes, &format!("Shut down all virtual machines and resources, and {then}?"))?;

@@ -245,7 +245,8 @@ pub(crate) fn five_machines_join_a_cluster() -> Option<()> {
     stand.reboot(&[]);
 
     let fencings = stand.status("host1").fencings.len();
-    stand.run("host2", "hafen shutdown --all");
+    stand.refuses("host2", "hafen shutdown --all", 65, &["--yes"]);
+    stand.run("host2", "hafen shutdown --all --yes");
     until("all have left", || {
         stand.hosts().all(|host| stand.processes(host, &["hafen", "daemon"]).is_empty())
     });
@@ -253,5 +254,9 @@ pub(crate) fn five_machines_join_a_cluster() -> Option<()> {
     stand.reboot(&["host1", "host2", "host3"]);
     until("all start again", || all_lives().map(|(boots, _)| boots) == moved.map(|more| 2 + more));
     assert_eq!(stand.status("host1").fencings.len(), fencings);
+
+    let before = stand.lives("vm2");
+    stand.run("host1", "hafen crm configure order after Mandatory: vm1 vm2 && hafen vm delete vm1 && hafen crm_resource --wait");
+    assert_eq!(stand.lives("vm2"), before);
     Some(())
 }

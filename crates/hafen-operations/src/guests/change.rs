@@ -72,6 +72,12 @@ impl Prepared {
         let new = self.complete(&fit.home, new, is_strict)?;
         self.judge(vm, &new, &fit, restrict)?;
         self.lines.push(format!("Change the definition of {vm}. It has {}.", sizes_in_words(&new)));
+        let variables = new.nvram.as_ref().filter(|_| new.nvram != old.nvram);
+        self.lines.extend(
+            variables.map(|path| {
+                format!("  Its UEFI variables will be {path}. If that is missing, they are reset.")
+            }),
+        );
         let pending = running.and_then(|(_, found)| new.against(&found.live?));
         self.lines.extend(pending.map(|how| format!("  At its next start it will {how}.")));
         self.store(vm, new.clone(), &fit);

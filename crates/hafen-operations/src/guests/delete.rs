@@ -1,10 +1,11 @@
 //! Deleting a virtual machine, and its disks on request.
 
-use hafen_cib::Cib;
+use hafen_cib::{Cib, Element};
 use hafen_vm::{Guest, Need, Role, virtual_machine};
 
 use super::{Prepared, refuse};
 use crate::hypervisor::Question;
+use crate::switches::switch;
 use crate::{Cluster, Failure, Switch};
 
 /// So long a deletion waits for the stop.
@@ -47,6 +48,14 @@ fn delete(cib: &mut Cib, vm: &str) -> Result<(), Failure> {
     hafen_crm::delete(cib, &[vm.to_owned()]).map(drop).map_err(|error| Failure::Machine(error.to_string()))
 }
 
+/// What depends on a machine would be stopped with it, and started again when it is gone.
+fn free_dependents(cib: &mut Cib, vm: &str) {
+    let ties = cib.constraints().into_iter().flat_map(Element::children);
+    let ties = ties.filter(|one| [one.attribute("first"), one.attribute("with-rsc")].contains(&Some(vm)));
+    let ties: Vec<_> = ties.map(Element::node).collect();
+    ties.into_iter().for_each(|node| cib.document_mut().remove(node));
+}
+
 impl Cluster {
     /// The files that can be deleted with a guest: those that it writes and no other guest uses. Never devices.
     pub fn deletable_files(&mut self, vm: &str) -> Result<Vec<String>, Failure> {
@@ -59,7 +68,10 @@ impl Cluster {
         if !files.is_empty() {
             self.prepare()?.hosts.must_be_complete()?;
         }
-        self.switch(&[vm], Switch::Stop)?;
+        self.change(|cib| {
+            free_dependents(cib, vm);
+            Ok::<_, Failure>(switch(cib, vm, Switch::Stop))
+        })?;
         let status = self.quiet(&format!("{vm} to shut down"), STOP_SECONDS)?;
         let mut change = self.prepare()?;
         let name = Guest::stored(&change.base, vm).and_then(Result::ok).unwrap_or_default().name;
