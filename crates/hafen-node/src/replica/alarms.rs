@@ -145,7 +145,9 @@ impl Replica {
         let present = self.hosts.iter().filter(|(_, record)| speaks_for_itself(record));
         let running = present.filter_map(|(&host, record)| {
             let arrives = record.status.arriving.contains_key(resource);
-            let history = record.status.resources.get(resource).filter(|_| !arrives)?;
+            let may_be_paused =
+                record.status.broken_migrations.get(resource).is_some_and(|one| one.next.is_some());
+            let history = record.status.resources.get(resource).filter(|_| !arrives && !may_be_paused)?;
             Some((host, history::runs_since(history)?))
         });
         running.collect()
