@@ -199,7 +199,7 @@ impl Node {
         let mut cib = self.planning_cib();
         let now = self.now.epoch_seconds();
         self.end_overdue_drains(&mut cib);
-        self.free_split_groups(&mut cib);
+        self.free_stops(&mut cib);
         let mut plan = self.plan_around_failed_migrations(&mut cib, now);
         self.look_first(&mut plan);
         self.planner.warnings = plan.warnings.clone();

@@ -65,9 +65,10 @@ impl Node {
         Some((at - self.now.monotonic_ms).div_ceil(1_000))
     }
 
-    /// A group that was migrating can be split between two parts. Its members here would wait for the stop of later ones on a lost
-    /// host, which never comes without quorum. So the plan is not told of those. It only stops, so it cannot start them either.
-    pub(super) fn free_split_groups(&self, cib: &mut Cib) {
+    /// Without quorum, what runs here must stop whatever is on a host that cannot be told anything. A plan would leave a resource alone
+    /// that may have arrived there too, and a group that was migrating would wait for its later members there. So the plan is not told of
+    /// those. It only stops, so it cannot start them either.
+    pub(super) fn free_stops(&self, cib: &mut Cib) {
         if self.quorate()
             || !matches!(
                 self.replica.properties().no_quorum_policy.as_deref(),
@@ -76,14 +77,17 @@ impl Node {
         {
             return;
         }
-        let is_lost = |record: &&HostRecord| matches!(record.state, HostState::Unclean { .. });
+        let is_lost =
+            |record: &&HostRecord| matches!(record.state, HostState::Unclean { .. } | HostState::DaemonLost);
         let is_here = |id: &&str| {
             let mut present = self.replica.hosts.values().filter(|record| record.state == HostState::Member);
             present.any(|record| record.status.resources.get(*id).is_some_and(|one| may_be_active(one)))
         };
-        let groups = self.replica.cib().top_resources().filter(|one| one.kind() == ResourceKind::Group);
-        let later: BTreeSet<&str> = groups
-            .flat_map(|group| group.children().map(Resource::id).skip_while(|id| !is_here(id)).skip(1))
+        let tops = self.replica.cib().top_resources().filter(|one| one.kind() != ResourceKind::Clone);
+        let affected: BTreeSet<&str> = tops
+            .flat_map(|top| {
+                std::iter::once(top).chain(top.children()).map(Resource::id).skip_while(|id| !is_here(id))
+            })
             .collect();
         let lost: BTreeSet<&str> =
             self.replica.hosts.values().filter(is_lost).map(|record| record.uname.as_str()).collect();
@@ -92,7 +96,7 @@ impl Node {
             .filter(|state| state.attribute("uname").is_some_and(|name| lost.contains(name)));
         let histories = states.flat_map(Element::descendants).filter(|one| one.name() == "lrm_resource");
         let hidden: Vec<_> = histories
-            .filter(|one| one.id().is_some_and(|id| later.contains(id)))
+            .filter(|one| one.id().is_some_and(|id| affected.contains(id)))
             .map(Element::node)
             .collect();
         hidden.into_iter().for_each(|node| cib.document_mut().remove(node));
