@@ -86,7 +86,7 @@ pub(crate) fn from_create_to_delete() -> Option<()> {
     stand.says(second, "hafen vm accept vm1 && hafen vm show vm1 --history", "more.img");
     until("the report is gone", || !stand.said(second, "hafen status").contains("hafen vm accept vm1"));
     stand.run(second, "EDITOR='sed -i s/quiet/quiet\\ edited/' hafen vm edit vm1");
-    stand.run(first, "hafen crm resource param vm1 set migration_speed 500 && hafen crm_resource --wait");
+    stand.run(first, "hafen crm resource param vm1 set migration_downtime 2000 && hafen crm_resource --wait");
     stand.run(first, &format!("hafen vm migrate vm1 {second}"));
     assert_eq!((stand.host_of(first, "vm1").as_str(), stand.status(first).failures), (second, Vec::new()));
 
