@@ -81,7 +81,7 @@ impl Node {
             |record: &&HostRecord| matches!(record.state, HostState::Unclean { .. } | HostState::DaemonLost);
         let is_here = |id: &&str| {
             let mut present = self.replica.hosts.values().filter(|record| record.state == HostState::Member);
-            present.any(|record| record.status.resources.get(*id).is_some_and(|one| may_be_active(one)))
+            present.any(|record| record.status.resources.get(*id).is_some_and(may_be_active))
         };
         let tops = self.replica.cib().top_resources().filter(|one| one.kind() != ResourceKind::Clone);
         let affected: BTreeSet<&str> = tops
