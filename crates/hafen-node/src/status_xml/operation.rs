@@ -61,7 +61,8 @@ pub(super) fn assumed_of(
     let mut pending = pending_of(resource, history, uname);
     pending.retain(|_, record| !matches!(record.task.as_str(), "stop" | "demote"));
     let newest = history.operations.values().map(|record| record.call_id).max().unwrap_or(0);
-    let is_up = |record: &&mut OperationRecord| matches!(record.task.as_str(), "start" | "promote");
+    let is_up =
+        |record: &&mut OperationRecord| matches!(record.task.as_str(), "start" | "migrate_from" | "promote");
     for record in pending.values_mut().filter(is_up) {
         (record.rc, record.op_status, record.call_id) = (0, 0, newest + 1);
     }

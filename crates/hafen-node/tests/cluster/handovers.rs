@@ -205,3 +205,21 @@ fn what_may_have_arrived_and_was_deleted_since_is_stopped() {
     world.power_off(HostId(1));
     assert!(done_after(&mut world, 90).ends_with("2 stop"), "{}", world.story());
 }
+
+/// The failure of an earlier arrival is still on record.
+#[test]
+fn what_a_target_without_a_daemon_may_have_resumed_starts_nowhere_else() {
+    for seconds in 1..12 {
+        let mut world = broken("", &[(1, "to", 0), (2, "from", 1)]);
+        world.agents.takes_ms = Some(3000);
+        done_after(&mut world, 4);
+        prefer(&mut world, "host1", "INFINITY");
+        done_after(&mut world, 30);
+        world.agents.work(2, "vm1", "migrate_from");
+        prefer(&mut world, "host2", "INFINITY");
+        done_after(&mut world, seconds);
+        world.kill_daemon(HostId(2));
+        let done = done_after(&mut world, 15);
+        assert!(!done.contains("start"), "after {seconds} s: {done}\n{}", world.story());
+    }
+}
