@@ -30,6 +30,7 @@ mv usr/bin/ipmitool usr/bin/ipmitool.real
 printf '#!/bin/sh\nexec /usr/bin/ipmitool.real -C 3 "$@"\n' >usr/bin/ipmitool
 chmod +x usr/bin/ipmitool
 chroot . systemctl enable lab-network.service
+[ ! -e etc/exports ] || chroot . systemctl disable nfs-server.service
 # What costs time under emulation and is of no use here.
 for unit in getty.target serial-getty@.service apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer fstrim.timer \
     e2scrub_all.timer e2scrub_reap.service systemd-binfmt.service systemd-firstboot.service systemd-pstore.service ldconfig.service \

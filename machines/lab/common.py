@@ -13,8 +13,9 @@ CACHE = PROJECT / "target" / "machines"
 # Not in the checkout: the path of a Unix socket must be short.
 STATE = Path(os.environ.get("HAFEN_MACHINES", "/var/lib/hafen-machines"))
 
-# In the order of the network cards, eth0 first.
-NETWORKS = {"lan": "10.0.0", "second": "10.0.1", "management": "10.0.9"}
+NETWORKS = {"lan": "10.0.0", "second": "10.0.1", "management": "10.0.9", "san-a": "10.0.2", "san-b": "10.0.3"}
+# The network of each card, eth0 first. Only machines with a SAN have more than three.
+CARDS = ("lan", "second", "management", "lan", "san-a", "san-b")
 GUESTS = ("vm1", "vm2")
 
 

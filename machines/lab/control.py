@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from . import images
+from . import images, san
 from .client import ask, is_up, rack_pid
 from .common import GUESTS, NETWORKS, SOURCES, STATE, LabError, number, run
 from .machine import Spec
@@ -39,10 +39,12 @@ def up(build: images.Build, kind: str, hosts: int, *, xen: bool, stays: bool, hy
     """Boots new machines. Unless the lab `stays`, it ends with this process, however that ends."""
     boot, key = images.boot_files(build.debian), images.base(build.debian) / "key"
     names = [f"host{position + 1}" for position in range(hosts)]
-    spec = Spec(names, xen, str(images.image(build, kind)), str(boot), str(key), hypervisor)
+    spec = Spec(names, xen, str(images.image(build, kind)), str(boot), str(key), hypervisor, san=kind == "site")
     make_folder(spec)
     for guest in GUESTS:
         (STATE / f"{guest}.disk").write_bytes((boot / "boot-sector").read_bytes().ljust(1 << 20, b"\0"))
+    if spec.san:
+        san.make_disks()
     for host in names:
         run("qemu-img", "create", "-f", "qcow2", "-F", "raw", "-b", spec.image, STATE / f"{host}.qcow2")
     start_rack([f"power {host} on lab" for host in names], names, stays=stays)

@@ -2,6 +2,8 @@
 
 from dataclasses import dataclass, field
 
+# Each guest's file, and where its disk begins there. web has the first volume of a volume group on LUN 1.
+PLACES = {"vm1": ("vm1.disk", 0), "vm2": ("vm2.disk", 0), "web": ("lun1.disk", 1 << 20)}
 OFFSET = 512
 SIZE = 16
 

@@ -26,6 +26,10 @@ KINDS = {
         "libvirt-clients",
         "libvirt-daemon-driver-xen",
     ],
+    "site": [
+        *("hafen", "hafen-pacemaker", "libvirt-daemon-system", "libvirt-clients", "ifupdown", "ifenslave"),
+        *("open-iscsi", "multipath-tools", "lvm2", "lvm2-lockd", "dlm-controld", "nfs-kernel-server", "bridge-utils"),
+    ],
     "pacemaker": ["pacemaker", "pacemaker-cli-utils", "crmsh"],
 }
 # Debian 12's last hypervisor with shadow paging, which the live migration of PV guests needs.

@@ -9,7 +9,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any, Self
 
-from .common import GUESTS, NETWORKS, STATE, LabError, number
+from .common import CARDS, GUESTS, STATE, LabError, number
 
 LINUX_OPTIONS = (
     "rw net.ifnames=0 quiet panic=1 mitigations=off nokaslr audit=0 apparmor=0 lsm=none cryptomgr.notests "
@@ -34,6 +34,10 @@ class Spec:
     key: str
     # Instead of the one in `boot`.
     hypervisor: str = ""
+    san: bool = False
+
+    def cards(self) -> tuple[str, ...]:
+        return CARDS if self.san else CARDS[:3]
 
     @classmethod
     def read(cls, folder: Path) -> Self:
@@ -112,9 +116,9 @@ class Machine:
         for guest in GUESTS:
             text += f" -drive file={guest}.disk,if=none,id={guest},format=raw,cache=unsafe,file.locking=off"
             text += f" -device virtio-blk-pci,drive={guest},serial={guest}"
-        for card, network in enumerate(NETWORKS):
-            text += f" -netdev tap,id={network},ifname={name}-{card},script=no,downscript=no"
-            text += f" -device virtio-net-pci,netdev={network},mac=52:54:00:00:0{card}:0{number(name)},romfile="
+        for card in range(len(self.spec.cards())):
+            text += f" -netdev tap,id=eth{card},ifname={name}-{card},script=no,downscript=no"
+            text += f" -device virtio-net-pci,netdev=eth{card},mac=52:54:00:00:0{card}:0{number(name)},romfile="
         linux = f"{LINUX_OPTIONS} systemd.hostname={name} systemd.machine_id={number(name):032}"
         if self.spec.xen:
             kernel, append, initrd = "xen", XEN_OPTIONS, f"{boot}/vmlinux {linux} console=hvc0,{boot}/initrd"

@@ -11,8 +11,8 @@ from typing import TextIO
 
 from . import control, images, releases, scenario
 from .client import ask
-from .common import GUESTS, SOURCES, STATE, LabError, digest, say
-from .heartbeats import Heartbeats
+from .common import SOURCES, STATE, LabError, digest, say
+from .heartbeats import PLACES, Heartbeats
 from .scenario import Step
 
 STEP_LIMIT_S = float(os.environ.get("HAFEN_STEP_SECONDS", "300"))
@@ -49,7 +49,7 @@ class Player:
                 self.carry_out(step)
             except LabError as error:
                 raise LabError(f"{file}:{step.line}: {step.text}\n{error}") from error
-        if twice := [guest for guest in GUESTS if heartbeats(guest).ran_twice]:
+        if twice := [guest for guest in PLACES if heartbeats(guest).ran_twice]:
             raise LabError(f"{twice[0]} RAN TWICE: two of its boots wrote to its disk in turn")
         if unexpected := self.new_fencings():
             raise LabError(f"unexpected fencing: {', '.join(unexpected)}")
@@ -74,7 +74,7 @@ class Player:
                     ask(f"power {host} {'off' if verb == 'kill' else 'on'} lab")
             case ["off", *hosts] if hosts:
                 control.retry(lambda: must_be_off(hosts), STEP_LIMIT_S)
-            case ["link", _, _, _]:
+            case ["link" | "cable", _, _, _]:
                 ask(step.text)
             case ["release", commit, path]:
                 for host in ask("hosts").split():

@@ -14,8 +14,8 @@ import time
 from dataclasses import asdict
 from pathlib import Path
 
-from . import devices, heartbeats
-from .common import GUESTS, NETWORKS, STATE, LabError, run
+from . import devices, heartbeats, san
+from .common import NETWORKS, STATE, LabError, run
 from .machine import Machine, Spec
 
 # For fence_monitor.
@@ -25,7 +25,7 @@ POWER_ADDRESS = (f"{NETWORKS['management']}.1", 7000)
 class Rack:
     def __init__(self, spec: Spec) -> None:
         self.machines = {name: Machine(name, spec) for name in spec.hosts}
-        self.guests = {name: heartbeats.Heartbeats() for name in GUESTS}
+        self.guests = {name: heartbeats.Heartbeats() for name in heartbeats.PLACES}
         # Every change of power: "host1 off pdu".
         self.journal: list[str] = []
 
@@ -37,10 +37,13 @@ class Rack:
                 return self.power(self.machine(host), action, by)
             case ["link", host, network, "up" | "down" as state] if network in NETWORKS:
                 # At the switch, so that it lasts when the machine is power-cycled.
-                run("ip", "link", "set", f"{self.machine(host).name}-{list(NETWORKS).index(network)}", state)
+                for card in (at for at, one in enumerate(self.machine(host).spec.cards()) if one == network):
+                    run("ip", "link", "set", f"{host}-{card}", state)
+            case ["cable", host, card, "in" | "out" as state]:
+                self.machine(host).monitor("set_link", {"name": card, "up": state == "in"})
             case ["journal"]:
                 return "\n".join(self.journal)
-            case ["guest", name] if name in GUESTS:
+            case ["guest", name] if name in self.guests:
                 return json.dumps(asdict(self.guests[name]))
             case ["save", *folder]:
                 self.save(Path(" ".join(folder)))
@@ -87,10 +90,11 @@ class Rack:
             machine.monitor("cont")
 
     def watch_guests(self) -> None:
-        disks = {name: os.open(STATE / f"{name}.disk", os.O_RDONLY) for name in GUESTS}
+        places = {name: (STATE / file, start) for name, (file, start) in heartbeats.PLACES.items()}
+        disks = {name: (os.open(file, os.O_RDONLY), start) for name, (file, start) in places.items() if file.exists()}
         while True:
-            for name, disk in disks.items():
-                self.guests[name].see(os.pread(disk, heartbeats.SIZE, heartbeats.OFFSET))
+            for name, (disk, start) in disks.items():
+                self.guests[name].see(os.pread(disk, heartbeats.SIZE, start + heartbeats.OFFSET))
             time.sleep(0.02)
 
     def serve(self, connection: socket.socket) -> None:
@@ -107,10 +111,11 @@ class Rack:
 
 def make_networks(spec: Spec) -> None:
     lines = ["link set lo up"]
-    for card, (network, prefix) in enumerate(NETWORKS.items()):
+    for number, (network, prefix) in enumerate(NETWORKS.items()):
         # A fixed address: machines from a snapshot remember it.
-        lines += [f"link add {network} up address 52:54:00:00:0{card}:ff type bridge forward_delay 0"]
+        lines += [f"link add {network} up address 52:54:00:00:0{number}:ff type bridge forward_delay 0"]
         lines += [f"address add {prefix}.1/24 dev {network}"]
+    for card, network in enumerate(spec.cards()):
         for host in spec.hosts:
             lines += [f"tuntap add {host}-{card} mode tap", f"link set {host}-{card} master {network} up"]
     lines += [f"address add {address}/24 dev management" for address in devices.addresses(spec.hosts)]
@@ -122,6 +127,8 @@ def main() -> None:
     rack = Rack(spec)
     make_networks(spec)
     devices.start(spec.hosts)
+    if spec.san:
+        san.start()
     threading.Thread(target=rack.watch_guests, daemon=True).start()
     listeners = [socket.create_server(POWER_ADDRESS), socket.create_server(str(STATE / "rack"), family=socket.AF_UNIX)]
     while True:

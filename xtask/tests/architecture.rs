@@ -10,13 +10,14 @@ use std::process::Command;
 use common::sources;
 
 /// A crate may depend only on crates before it.
-const ORDER: [&str; 23] = [
+const ORDER: [&str; 24] = [
     "hafen-cib",
     "hafen-scheduler",
     "hafen-reports",
     "hafen-differential",
     "hafen-vm",
     "hafen-crm",
+    "hafen-site",
     "hafen-protocol",
     "hafen-node",
     "hafen-simulation",
@@ -36,12 +37,13 @@ const ORDER: [&str; 23] = [
     "hafen-cli",
 ];
 
-const PURE: [&str; 7] = [
+const PURE: [&str; 8] = [
     "hafen-cib",
     "hafen-scheduler",
     "hafen-reports",
     "hafen-vm",
     "hafen-crm",
+    "hafen-site",
     "hafen-protocol",
     "hafen-node",
 ];

@@ -113,6 +113,7 @@ pub const CLUSTER_OPTIONS: &[OptionInfo] = &[
     option("vm-start-limit", Integer, "0"),
     option("vm-boot-time", Duration, "20s"),
     unset("vm-folder", Text),
+    unset("site-file", Text),
     option("capacity-policy", Select(&["ignore", "warn", "refuse"]), "ignore"),
     option("capacity-hosts-lost", Integer, "1"),
 ];
@@ -145,6 +146,7 @@ pub const OWN_OPTIONS: &[(&str, &str)] = &[
     ("vm-start-limit", "How many VMs boot at a time in the whole cluster; 0 is no limit"),
     ("vm-boot-time", "How long a VM counts as booting for vm-start-limit"),
     ("vm-folder", "The shared folder for new disks"),
+    ("site-file", "The site file that was last applied, compressed"),
     ("capacity-policy", "What happens to a change after which VMs would not survive the loss of hosts"),
     ("capacity-hosts-lost", "How many lost hosts capacity-policy plans for"),
 ];

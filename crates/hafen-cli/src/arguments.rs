@@ -7,6 +7,7 @@ mod lab;
 mod net;
 mod safety;
 mod setup;
+mod site;
 mod vm;
 
 use std::ffi::OsString;
@@ -26,6 +27,7 @@ pub(crate) use safety::{
 pub(crate) use setup::{
     FilesCommand, InitArguments, JoinArguments, LinkCommand, PkiCommand, SwitchOverCommand, TuneArguments,
 };
+pub(crate) use site::{SiteChange, SiteCommand, StorageCommand};
 pub(crate) use vm::{NewDisks, Previewed, VmCommand, VmCreate, VmSetup};
 
 /// Keeps virtual machines running when the hosts under them fail.
@@ -132,6 +134,12 @@ pub(crate) enum Command {
     /// Manage hosts
     #[command(subcommand)]
     Node(NodeCommand),
+    /// Set up the networks and the shared storage of all hosts from one file
+    #[command(subcommand)]
+    Site(SiteCommand),
+    /// Show the pools that hold the disks of virtual machines
+    #[command(subcommand)]
+    Storage(StorageCommand),
     /// Check that all virtual machines still have a place when hosts fail
     #[command(
         after_help = "Plans the loss of every set of hosts, with all constraints. Nothing is changed.\n\n\

@@ -26,6 +26,7 @@ mod private;
 #[cfg(test)]
 mod released;
 mod shell;
+mod site;
 mod storage;
 mod times;
 mod usage;

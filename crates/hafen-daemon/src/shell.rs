@@ -30,6 +30,7 @@ use crate::log::EventLog;
 use crate::memory::{Memory, next_incarnation};
 use crate::notify::Notify;
 use crate::place::Watch;
+use crate::site::SiteWatch;
 use crate::storage::{self, Storage};
 use crate::usage;
 
@@ -151,6 +152,7 @@ struct Shell {
     words: BTreeMap<u64, word::Word>,
     place: Watch,
     guests: GuestWatch,
+    site: SiteWatch,
     /// What the node was told of this host's place.
     removed: bool,
     /// Whether there was quorum at the last look.
@@ -209,6 +211,7 @@ impl Shell {
             words: BTreeMap::new(),
             place: Watch::start(config),
             guests: GuestWatch::new(config),
+            site: SiteWatch::new(config),
             removed: false,
             quorate: false,
             clients,
@@ -247,6 +250,10 @@ impl Shell {
             self.report();
             self.look_at_place();
             self.guests.look(&self.node);
+            self.site.look(&self.node);
+            for (host, text) in self.site.events(&self.node) {
+                self.event("site", &host, text, "");
+            }
             self.follow_shutdown();
             self.keep_leaving();
         }

@@ -1,6 +1,6 @@
 //! Shell: Hafen's own agents. `ocf:hafen:libvirt`, `xen` and `qemu` run virtual machines, `qemu-receiver` lets one of the last arrive by live
 //! migration, `ocf:hafen:ping` tells which addresses a host reaches, `fence_hafen_lab` speaks to the lab's power switch, and
-//! `systemd` has units started and stopped.
+//! `systemd` has units started and stopped. `dlm`, `lvmlockd` and `pool` keep a shared volume group available.
 //!
 //! One executable holds them all. Which agent is meant is read off the link that it was started by:
 //! see [`agent_of`]. What an agent reports goes to the exit status ([`OcfCode`]), the reason of a failure to standard
@@ -22,8 +22,10 @@ pub mod power_wire;
 mod program;
 pub mod qemu;
 pub mod qmp;
+mod storage;
 pub mod systemd;
 mod values;
+mod volumes;
 mod xen;
 
 use std::collections::BTreeMap;
@@ -35,16 +37,29 @@ pub use outcome::{AgentError, OcfCode};
 /// Before the name of a parameter in the environment.
 pub(crate) const PARAMETER: &str = "OCF_RESKEY_";
 /// The agents by name, as `hafen ocf NAME ACTION` takes them.
-pub const AGENTS: [&str; 8] =
-    ["libvirt", "qemu", "qemu-receiver", "ping", "fence_hafen_lab", "kvm-works", "systemd", "xen"];
+pub const AGENTS: [&str; 12] = [
+    "dlm",
+    "lvmlockd",
+    "pool",
+    storage::proof::NAME,
+    "libvirt",
+    "qemu",
+    "qemu-receiver",
+    "ping",
+    "fence_hafen_lab",
+    "kvm-works",
+    "systemd",
+    "xen",
+];
 
 /// Those that resources can have, as `ocf:hafen:NAME`.
-pub const RESOURCE_AGENTS: [&str; 4] = ["libvirt", "ping", "qemu", "xen"];
+pub const RESOURCE_AGENTS: [&str; 7] = ["dlm", "libvirt", "lvmlockd", "ping", "pool", "qemu", "xen"];
 
 /// What one of [`RESOURCE_AGENTS`] says of itself.
 pub fn metadata(name: &str) -> Option<String> {
     match name {
         "libvirt" => Some(libvirt::parameters::metadata()),
+        "dlm" | "lvmlockd" | "pool" => Some(storage::metadata(name)),
         "ping" => Some(ping::metadata::XML.to_owned()),
         "qemu" => Some(qemu::metadata::to_xml()),
         "xen" => Some(xen::metadata::to_xml()),
@@ -61,6 +76,7 @@ pub fn fault(name: &str, parameters: &BTreeMap<&str, &str>) -> Option<String> {
     let read = match name {
         "libvirt" => libvirt::parameters::Parameters::from_variables(variable).1,
         "ping" => ping::parameters::Parameters::from_variables(variable).map(drop),
+        "pool" => storage::group(variable).map(drop),
         "qemu" => qemu::parameters::Parameters::from_variables(variable).map(drop),
         "xen" => xen::parameters::Parameters::from_variables(variable).1,
         _ => Ok(()),
@@ -75,7 +91,7 @@ pub fn agent_of(program: &Path) -> Option<&str> {
     let provider = folder.and_then(Path::file_name).and_then(|part| part.to_str());
     let agents = folder.and_then(Path::parent).and_then(Path::file_name).and_then(|part| part.to_str());
     let is_ours = (agents, provider) == (Some("resource.d"), Some("hafen"));
-    (is_ours || name == "fence_hafen_lab").then_some(name)
+    (is_ours || name == "fence_hafen_lab" || name == storage::proof::NAME).then_some(name)
 }
 
 /// Runs an action of an agent with the parameters of the environment (or, for a fence agent, of standard input), and
@@ -91,6 +107,8 @@ pub fn main(name: &str, action: &str) -> i32 {
         "qemu-receiver" => qemu::receiver::main(Path::new(action)),
         "ping" => ping::main(action),
         "fence_hafen_lab" => fence_lab::main(action),
+        "dlm" | "lvmlockd" | "pool" => storage::main(name, action),
+        storage::proof::NAME => storage::proof::main(),
         "systemd" => systemd::main(action),
         "xen" => xen::main(action),
         "kvm-works" => accel::main(Path::new(action)),

@@ -42,6 +42,8 @@ pub struct Prepared {
     files: Option<(String, Vec<NewFile>)>,
     /// The resource whose disks are copied.
     original: Option<String>,
+    /// What a host does instead of a change of the configuration.
+    act: Option<(String, Question)>,
     /// What hosts do after the change, and what it means if that fails.
     afterwards: Vec<(String, Question, String)>,
 }
@@ -50,7 +52,7 @@ impl Prepared {
     /// Whether it changes nothing.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.base == self.work && self.afterwards.is_empty()
+        self.base == self.work && self.afterwards.is_empty() && self.act.is_none()
     }
 }
 
@@ -91,6 +93,7 @@ impl Cluster {
             guests: Vec::new(),
             files: None,
             original: None,
+            act: None,
             afterwards: Vec::new(),
         })
     }
@@ -111,6 +114,9 @@ impl Cluster {
 
     /// Makes the files and the change, all or nothing. Returns what failed afterwards.
     pub fn carry_out_prepared(&mut self, mut change: Prepared) -> Result<Vec<String>, Failure> {
+        if let Some((host, question)) = change.act.take() {
+            return change.hosts.ask(&host, &question).map(|()| Vec::new());
+        }
         let (home, files) = change.files.take().unwrap_or_default();
         let mut made = Vec::new();
         let making = files.into_iter().try_for_each(|file| {

@@ -45,8 +45,12 @@ pub enum Question {
     Balloon(Guest),
     /// Take the hypervisor's own definition out of use.
     Release(Guest),
-    /// Make a file.
+    /// Make a file, or a volume of a pool.
     Make(NewFile),
+    /// The size of the guest's disk of this name, in MiB: `u64`.
+    DiskSize(Guest, String),
+    /// Enlarge that disk to so many MiB.
+    Grow(Guest, String, u64),
     /// Keep the files that were made.
     Keep,
     /// Remove this file.

@@ -26,6 +26,7 @@ mod machines;
 mod moves;
 mod passing;
 mod picture;
+mod pools;
 mod problems;
 mod proposals;
 mod prospects;
@@ -53,6 +54,7 @@ pub use hosts::{HostMode, POWER_OFF, Transient, known as known_host};
 pub use moves::{Move, Wish, clear_moves};
 pub use passing::Passing;
 pub use picture::{Picture, condition_of_host, word_of_host};
+pub use pools::pool_spaces;
 pub use problems::{
     Act, Overview, Problem, Urgency, failure_words, fencing_details, fencing_words, problems,
 };

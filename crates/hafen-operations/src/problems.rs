@@ -172,13 +172,21 @@ pub struct Overview<'p> {
     pub headline: Option<String>,
     /// What is wrong, the most urgent first.
     pub problems: Vec<Problem>,
+    /// The space of the site file's pools.
+    #[serde(skip_serializing_if = "std::collections::BTreeMap::is_empty")]
+    pub pools: std::collections::BTreeMap<String, hafen_site::Space>,
 }
 
 impl<'p> Overview<'p> {
     /// `moment` words a time in milliseconds since the Unix epoch.
     #[must_use]
     pub fn of(picture: &'p Picture, moment: &dyn Fn(u64) -> String) -> Self {
-        Self { status: &picture.status, headline: picture.headline(), problems: problems(picture, moment) }
+        Self {
+            status: &picture.status,
+            headline: picture.headline(),
+            problems: problems(picture, moment),
+            pools: crate::pool_spaces(&picture.status),
+        }
     }
 }
 

@@ -53,7 +53,7 @@ pub use plan::{
     transition_magic,
 };
 pub use preview::{Consequence, Idle, Preview, preview};
-pub use protection::{Extent, GUESTS_DIFFER, Gap, LEFT_ALONE, SHUTDOWN_ALL, protection};
+pub use protection::{Extent, GUESTS_DIFFER, Gap, LEFT_ALONE, SHUTDOWN_ALL, SITE_TROUBLES, protection};
 pub use results::{execution_status, exit_status};
 pub use run::{Options, Report, left_alone, report, schedule, unmanaged_on};
 pub use score_rows::ScoreRow;

@@ -54,6 +54,7 @@ pub fn protection(cib: &Cib, now: u64) -> Vec<Gap> {
     judge.fencing(&mut gaps);
     judge.quorum(&mut gaps);
     judge.changed_guests(&mut gaps);
+    judge.site(&mut gaps);
     if !judge.cluster.properties.maintenance {
         judge.hosts_in_maintenance(&mut gaps);
         judge.unmanaged(&mut gaps);
@@ -119,6 +120,9 @@ pub const SHUTDOWN_ALL: &str = "#shutdown-all";
 
 /// The attribute in which a host tells how running guests differ from their definitions: a line `RESOURCE TEXT` for each.
 pub const GUESTS_DIFFER: &str = "#guests-differ";
+
+/// The attribute in which a host tells what is wrong with its cables, paths and pools: a line `WHAT -> FIX` for each.
+pub const SITE_TROUBLES: &str = "#site-troubles";
 
 /// What a gap is about where no host may run resources.
 const STANDBY: &str = "standby";
@@ -352,6 +356,14 @@ impl Judge<'_> {
                 format!("{vm} differs from its definition. After a failover or restart it would {how}"),
                 format!("To keep it as it runs now, use `hafen vm accept {vm}`"),
             );
+        }
+    }
+
+    fn site(&self, gaps: &mut Gaps) {
+        let online = self.cluster.nodes.iter().filter(|node| node.online);
+        let told = online.filter_map(|node| node.attributes.get(SITE_TROUBLES));
+        for (what, fix) in told.flat_map(|text| text.lines()).filter_map(|line| line.split_once(" -> ")) {
+            gaps.add(Extent::Part, vec![what.to_owned()], what, fix);
         }
     }
 

@@ -37,6 +37,7 @@ mod roster;
 pub mod running;
 pub mod server;
 pub mod services;
+pub mod site;
 mod start;
 pub mod surroundings;
 pub mod switch_over;

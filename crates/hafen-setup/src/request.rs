@@ -102,6 +102,11 @@ pub enum PeerRequest {
         /// What is asked.
         question: Question,
     },
+    /// About networks and storage. Earlier versions of hafen do not know this.
+    Site {
+        /// What is asked.
+        question: crate::site::Question,
+    },
 }
 
 /// A step of renewing the cluster's authority and all certificates. Authorities are named by the SHA-256 of their certificate.
@@ -279,6 +284,11 @@ pub enum PeerReply {
     VmSetUp(Outcome),
     /// To `Vm`, when facts were asked for.
     VmFacts(Box<VmFacts>),
+    /// To `Site`.
+    Site {
+        /// What the host says.
+        answer: crate::site::Answer,
+    },
     /// To `PacemakerCib`.
     PacemakerCib {
         /// The CIB.

@@ -13,7 +13,7 @@ use crate::request::{FileContent, JoinReply, JoinRequest, Joiner, PeerReply, Pee
 use crate::token::{Admission, TokenStore};
 use crate::{
     Paths, SetupError, agreed, change, clock, disk, facts, leave, measure, migration, renewal, resolve,
-    roster, running, switch_over,
+    roster, running, site, switch_over,
 };
 
 /// Hosts on Corosync, at most.
@@ -92,6 +92,7 @@ impl Service {
             PeerRequest::Renewal => Ok(PeerReply::Renewal(renewal::state(&host)?)),
             PeerRequest::PacemakerCib => Ok(PeerReply::PacemakerCib { xml: switch_over::saved_cib(&host)? }),
             PeerRequest::Vm { question } => migration::answer(&host, &question),
+            PeerRequest::Site { question } => Ok(PeerReply::Site { answer: site::answer(&host, question)? }),
             PeerRequest::Files => Ok(PeerReply::Files { files: agreed::list(&host)? }),
             PeerRequest::FetchFile { path } => Ok(PeerReply::File { content: agreed::fetch(&host, &path)? }),
             other => carry_out(&host, from, other).map(|()| PeerReply::Done),

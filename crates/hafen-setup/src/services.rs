@@ -168,6 +168,11 @@ impl Services {
         self.order(&["stop"], service)
     }
 
+    /// Stops a service until it is started again, or the host boots.
+    pub(crate) fn pause(&self, service: Service, timeout: Duration) -> Result<(), SetupError> {
+        self.order_within(&["stop"], service, timeout)
+    }
+
     /// Stops and starts a service.
     ///
     /// # Errors
@@ -190,6 +195,10 @@ impl Services {
     }
 
     fn order(&self, words: &[&str], service: Service) -> Result<(), SetupError> {
+        self.order_within(words, service, SERVICE_TIMEOUT)
+    }
+
+    fn order_within(&self, words: &[&str], service: Service, timeout: Duration) -> Result<(), SetupError> {
         let mut arguments = words.to_vec();
         if self.manager == Manager::Systemd
             && service == Service::Corosync
@@ -204,7 +213,7 @@ impl Services {
             Manager::Program(program) => program,
             Manager::Nobody => return Err(nobody(words[0], service)),
         };
-        let said = run(program, &arguments, SERVICE_TIMEOUT)?;
+        let said = run(program, &arguments, timeout)?;
         if said.status.success() {
             return Ok(());
         }
@@ -389,6 +398,20 @@ fn run(program: impl AsRef<OsStr>, arguments: &[&str], timeout: Duration) -> Res
         |reader: mpsc::Receiver<String>| reader.recv_timeout(Duration::from_secs(1)).unwrap_or_default();
     let output = take(output);
     Ok(Said { status, output_bytes: output.len(), text: output + &take(errors) })
+}
+
+/// Does work that may hang on shared storage. The thread of work that hangs ends by itself.
+pub(crate) fn in_time<T: Send + 'static>(
+    what: &str,
+    timeout: Duration,
+    work: impl FnOnce() -> Result<T, SetupError> + Send + 'static,
+) -> Result<T, SetupError> {
+    let (sender, receiver) = mpsc::channel();
+    thread::spawn(move || drop(sender.send(work())));
+    receiver.recv_timeout(timeout).unwrap_or_else(|_| {
+        let what = format!("{what} took more than {} s", timeout.as_secs());
+        Err(SetupError::unreachable(what, "Check whether the shared storage hangs"))
+    })
 }
 
 /// Reads a pipe in a thread of its own: a service may keep it open longer than its starter lives.

@@ -25,6 +25,14 @@ fn processes(paths: &Paths) -> impl Iterator<Item = (PathBuf, String)> {
     })
 }
 
+/// The ids of the processes of a name, but for those that have ended.
+pub fn processes_named(paths: &Paths, wanted: &str) -> Vec<u32> {
+    let named = processes(paths).filter(|(folder, name)| {
+        name == wanted && fs::read_link(folder.join("exe")).is_ok_and(|path| !path.ends_with("hafen"))
+    });
+    named.filter_map(|(folder, _)| folder.file_name()?.to_str()?.parse().ok()).collect()
+}
+
 /// Whether Pacemaker runs on this host. Hafen's tools of the same names do not count.
 pub fn pacemaker_runs(paths: &Paths) -> bool {
     let is_hafen =

@@ -3,16 +3,13 @@
 use std::collections::BTreeSet;
 use std::io::Read;
 
-use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use flate2::read::{GzDecoder, GzEncoder};
 use hafen_cib::{Cib, NodeId};
 use serde::{Deserialize, Serialize};
 
 use crate::sets::{append_operations, append_set, free_id};
-use crate::{Identities, Need, Role, domain, format_mib, xl};
+use crate::{Identities, Need, Role, domain, format_mib, pack, unpack, xl};
 
-/// The meta attribute that holds the definition: gzip, then base64url without padding. Every tool's quoting leaves that intact.
+/// The meta attribute that holds the definition, as [`pack`] writes it.
 pub const DEFINITION: &str = "definition";
 /// Agents get it in one environment variable.
 pub const DEFINITION_BYTES_MAXIMUM: usize = 64 << 10;
@@ -179,17 +176,12 @@ impl Guest {
 
     /// As [`DEFINITION`] holds it.
     pub fn packed(&self) -> String {
-        let mut bytes = Vec::new();
-        // Reading from memory cannot fail.
-        let _ = GzEncoder::new(self.text.as_bytes(), flate2::Compression::best()).read_to_end(&mut bytes);
-        URL_SAFE_NO_PAD.encode(bytes)
+        pack(&self.text)
     }
 
     /// From the value of [`DEFINITION`].
     pub fn unpack(packed: &str) -> Result<Self, String> {
-        let bytes = URL_SAFE_NO_PAD.decode(packed).map_err(|error| error.to_string());
-        let guest = bytes.and_then(|bytes| Self::read(GzDecoder::new(&bytes[..])));
-        guest.map_err(|why| {
+        unpack(packed).and_then(Self::read).map_err(|why| {
             format!("the meta attribute {DEFINITION} is damaged ({why}). See `hafen config history`")
         })
     }

@@ -79,6 +79,56 @@ const fn by_hand(old: &'static str, today: &'static str, advice: &'static str) -
     Agent { old, today, change: Change::ByHand(advice) }
 }
 
+const fn exchange(why: &'static str) -> Exchange {
+    Exchange { why, renamed: &[], needed: &[], strange: &[], condition: Condition::None }
+}
+
+pub(super) const DLM: &str = "ocf:pacemaker:controld";
+pub(super) const CLVM: [&str; 2] = ["ocf:lvm2:clvmd", "ocf:heartbeat:clvm"];
+
+const LVMLOCKD: Exchange = exchange(
+    "LVM has no clvmd any more. Set `use_lvmlockd = 1` in lvm.conf, and convert each volume group once: \
+     vgchange --lock-type none --lock-opt force VG, then vgchange --lock-type dlm VG",
+);
+
+/// Where a configuration has both the DLM and cLVM, these are exchanged together.
+pub(super) const CLUSTER_VOLUMES: &[Agent] = &[
+    Agent {
+        old: DLM,
+        today: "ocf:hafen:dlm",
+        change: Change::Exchange(Exchange {
+            strange: &["args", "daemon", "configdir", "allow_stonith_disabled"],
+            ..exchange("it runs the same daemon, which gets its proof of fencing from Hafen")
+        }),
+    },
+    Agent { old: CLVM[0], today: "ocf:hafen:lvmlockd", change: Change::Exchange(LVMLOCKD) },
+    Agent {
+        old: CLVM[1],
+        today: "ocf:hafen:lvmlockd",
+        change: Change::Exchange(Exchange {
+            strange: &["with_cmirrord", "daemon_options", "activate_vgs", "exclusive"],
+            ..LVMLOCKD
+        }),
+    },
+    Agent {
+        old: "ocf:heartbeat:LVM",
+        today: "ocf:heartbeat:LVM-activate",
+        change: Change::Exchange(Exchange {
+            renamed: &[
+                renamed("volgrpname", "vgname"),
+                Renamed { old: "exclusive", today: "vg_access_mode", value: locked },
+            ],
+            needed: &["volgrpname", "exclusive"],
+            strange: &["tag"],
+            ..exchange("lvmlockd keeps the volume group on one host, as cLVM did")
+        }),
+    },
+];
+
+fn locked(exclusive: &str) -> Option<String> {
+    crate::values::parse_boolean(exclusive)?.then(|| "lvmlockd".to_owned())
+}
+
 pub(super) const AGENTS: &[Agent] = &[
     Agent { old: "ocf:heartbeat:pingd", today: "ocf:pacemaker:ping", change: Change::Exchange(PING) },
     Agent { old: "ocf:pacemaker:pingd", today: "ocf:pacemaker:ping", change: Change::Exchange(PING) },

@@ -114,6 +114,25 @@ fn fence_devices_have_todays_agents() {
 }
 
 #[test]
+fn the_books_cluster_volumes_are_translated_together() {
+    let stack = |agents: [&str; 3], volume: &[(&str, &str)]| {
+        let parameters = [&[], &[("daemon_timeout", "30")][..], volume];
+        let numbered = agents.iter().zip(parameters).enumerate().map(|(number, (agent, parameters))| {
+            primitive(agent, parameters).replace(" id=\"", &format!(" id=\"n{number}"))
+        });
+        resources(&numbered.collect::<String>())
+            .replace(r#"<instance_attributes id="n0i"></instance_attributes>"#, "")
+    };
+    let old = ["ocf:pacemaker:controld", "ocf:lvm2:clvmd", "ocf:heartbeat:LVM"];
+    let today = ["ocf:hafen:dlm", "ocf:hafen:lvmlockd", "ocf:heartbeat:LVM-activate"];
+    let (after, notes) = translated(&stack(old, &[("volgrpname", "vgvm1"), ("exclusive", "yes")]));
+    assert_eq!(after, stack(today, &[("vgname", "vgvm1"), ("vg_access_mode", "lvmlockd")]));
+    assert!(notes.len() == 3 && notes.iter().all(|note| note.done), "{notes:?}");
+    let (after, _) = translated(&stack(old, &[("volgrpname", "vgvm1"), ("exclusive", "no")]));
+    assert!(after.contains(r#"type="LVM""#), "a group that is active on all hosts needs a decision: {after}");
+}
+
+#[test]
 fn what_behaves_differently_is_left_as_it_is() {
     for (agent, words) in [
         ("ocf:lvm2:clvmd", ["ocf:heartbeat:lvmlockd today", "--lock-type dlm"]),

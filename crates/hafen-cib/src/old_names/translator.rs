@@ -1,7 +1,7 @@
 //! The translation itself.
 
 use super::Note;
-use super::table::{AGENTS, Agent, Change, Condition, Exchange, META};
+use super::table::{AGENTS, Agent, CLUSTER_VOLUMES, CLVM, Change, Condition, DLM, Exchange, META};
 use crate::cib::Cib;
 use crate::upgrade::{DROPPED_PROPERTIES, MOVED_PROPERTIES, renamed_property};
 use crate::values::parse_boolean;
@@ -25,9 +25,9 @@ fn agent_of(element: Element<'_>) -> Option<String> {
     })
 }
 
-fn entry(element: Element<'_>) -> Option<&'static Agent> {
+fn entry(table: &'static [Agent], element: Element<'_>) -> Option<&'static Agent> {
     let agent = agent_of(element)?;
-    AGENTS.iter().find(|entry| entry.old == agent)
+    table.iter().find(|entry| entry.old == agent)
 }
 
 /// The pairs in the sets of one kind right below an element, referred ones as well.
@@ -69,6 +69,14 @@ impl Translator {
     }
 
     pub(super) fn agents(&mut self) {
+        let has = |agents: &[&str]| {
+            let is_one = |element: Element<'_>| agent_of(element).is_some_and(|one| agents.contains(&&*one));
+            !self.find("resources", is_one).is_empty()
+        };
+        let has_locks = has(&[DLM, "ocf:hafen:dlm"]) && has(&CLVM) || has(&["ocf:hafen:lvmlockd"]);
+        let entry = |element: Element<'_>| {
+            entry(CLUSTER_VOLUMES, element).filter(|_| has_locks).or_else(|| entry(AGENTS, element))
+        };
         for owner in self.find("resources", |element| entry(element).is_some()) {
             let Some(entry) = entry(self.element(owner)) else { continue };
             let was = format!("the agent {}", entry.old);

@@ -19,6 +19,7 @@ pub(crate) enum VmCommand {
     /// network. Add --kvm or --xen to prevent that.
     #[command(after_help = "Examples:\n  \
         hafen vm create web --memory 4G --cpus 2 --disk 20G --folder /srv/vms --iso /srv/vms/debian.iso --bridge br0\n  \
+        hafen vm create mail --memory 2G --disk san:20G --bridge br0\n  \
         hafen vm create db --kvm --memory 4G --max-memory 8G --disk /dev/san/db --priority 10\n  \
         hafen vm create vm5 --memory 96 --lab-guest")]
     Create(Box<VmCreate>),
@@ -56,10 +57,10 @@ pub(crate) enum VmCommand {
         #[command(flatten)]
         how: Previewed,
     },
-    /// Change the memory or the CPUs of a virtual machine
+    /// Change the memory or the CPUs of a virtual machine, or enlarge a disk
     ///
-    /// The memory changes at once, up to the maximum that the machine was started with. The rest counts from its next start.
-    #[command(group = ArgGroup::new("size").required(true).multiple(true), after_help = "Example:\n  hafen vm resize web --memory 6G")]
+    /// A disk grows at once, and so does the memory, up to the maximum that the machine was started with. The rest counts from its next start.
+    #[command(group = ArgGroup::new("size").required(true).multiple(true), after_help = "Examples:\n  hafen vm resize web --memory 6G\n  hafen vm resize web --disk vda=30G")]
     Resize {
         /// Name
         vm: String,
@@ -72,6 +73,9 @@ pub(crate) enum VmCommand {
         /// Number of virtual CPUs
         #[arg(long, group = "size")]
         cpus: Option<u64>,
+        /// The new size of a disk. A machine's only disk needs no name
+        #[arg(long, group = "size", value_name = "[NAME=]SIZE", value_parser = growth, conflicts_with_all = ["memory", "max_memory", "cpus"])]
+        disk: Option<(Option<String>, u64)>,
         #[command(flatten)]
         how: Previewed,
     },
@@ -99,7 +103,7 @@ pub(crate) enum VmCommand {
     Delete {
         /// Name
         vm: String,
-        /// Delete the files that only this machine uses. Devices and CD images are never deleted
+        /// Delete the files and pool volumes that only this machine uses. Other devices and CD images are never deleted
         #[arg(long)]
         delete_disks: bool,
         /// Keep its disks
@@ -224,11 +228,33 @@ pub(crate) struct NewDisks {
     pub(crate) thin: bool,
 }
 
-/// A size if it begins with a digit, otherwise a path.
+fn disk_size(text: &str) -> Result<u64, String> {
+    parse_mib(text).and_then(|mib| {
+        if text.contains(char::is_alphabetic) { Ok(mib) } else { Err(format!("give a unit, as in {text}G")) }
+    })
+}
+
+/// `SIZE` or `NAME=SIZE`.
+fn growth(text: &str) -> Result<(Option<String>, u64), String> {
+    let (name, size) =
+        text.split_once(['=', ':']).map_or((None, text), |(name, size)| (Some(name.to_owned()), size));
+    if size.starts_with('+') {
+        Err("give the new size, not what is added".to_owned())
+    } else {
+        Ok((name, disk_size(size)?))
+    }
+}
+
+/// `POOL:SIZE`; a size if it begins with a digit; otherwise a path.
 fn disk(text: &str) -> Result<DiskWish, String> {
+    // A file of that name stays a file.
+    if let Some((pool, size)) =
+        text.split_once(':').filter(|_| !text.contains('/') && !std::path::Path::new(text).exists())
+    {
+        return Ok(DiskWish::InPool(pool.to_owned(), disk_size(size)?));
+    }
     match parse_mib(text) {
-        Ok(_) if !text.contains(char::is_alphabetic) => Err(format!("give a unit, as in {text}G")),
-        Ok(mib) => Ok(DiskWish::New(mib)),
+        Ok(_) => disk_size(text).map(DiskWish::New),
         Err(why) if text.starts_with(|first: char| first.is_ascii_digit()) && !text.contains('/') => Err(why),
         Err(_) => Ok(DiskWish::Existing(text.to_owned())),
     }
@@ -251,8 +277,8 @@ pub(crate) struct VmCreate {
     /// Number of virtual CPUs
     #[arg(long, default_value_t = 1)]
     pub(crate) cpus: u32,
-    /// The size of a new disk, such as 20G, or a file or device that all hosts share. Repeatable
-    #[arg(long = "disk", value_name = "SIZE|PATH", value_parser = disk)]
+    /// A new disk, such as san:20G or 20G, or a file or device that all hosts share. Repeatable
+    #[arg(long = "disk", value_name = "[POOL:]SIZE|PATH", value_parser = disk)]
     pub(crate) disks: Vec<DiskWish>,
     #[command(flatten)]
     pub(crate) storage: NewDisks,
@@ -306,7 +332,7 @@ impl VmCreate {
             self.priority.is_some(),
             self.storage.folder.is_some(),
         ];
-        let has_new_disk = self.disks.iter().any(|disk| matches!(disk, DiskWish::New(_)));
+        let has_new_disk = self.disks.iter().any(|disk| disk.path().is_none());
         !flags.contains(&true) && !values.contains(&true) && !has_new_disk && self.bridges.is_empty()
     }
 }

@@ -23,7 +23,9 @@ mod quorum;
 mod secret;
 mod setup;
 mod shutdown;
+mod site;
 mod status;
+mod storage;
 mod switch_over;
 mod text;
 mod token;
@@ -53,6 +55,8 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Command::Status { watch, json } => status::run(connection, watch, json),
         Command::Vm(command) => vm::run(command, connection),
         Command::Node(command) => node::run(command, connection),
+        Command::Site(command) => site::run(command),
+        Command::Storage(command) => storage::run(command, connection),
         Command::Capacity { hosts_lost, json } => capacity::capacity(connection, hosts_lost, json),
         Command::Balance { apply, json } => capacity::balance(connection, apply, json),
         Command::Shutdown { cancel: true, .. } => shutdown::cancel(connection),

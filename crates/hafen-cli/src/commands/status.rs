@@ -125,6 +125,11 @@ pub(super) fn render(picture: &Picture) -> String {
             lines.extend(resources.iter().map(|resource| resource_line(resource, width)));
         }
     }
+    for (at, (name, space)) in hafen_operations::pool_spaces(report).iter().enumerate() {
+        lines.extend([String::new(), "Pools".to_owned()].into_iter().filter(|_| at == 0));
+        let [free, size] = [space.free_mib, space.size_mib].map(hafen_site::Space::words);
+        lines.push(format!("  {name:<width$}  {free} of {size} free"));
+    }
     let fencings: Vec<String> = report.fencings.iter().rev().take(FENCINGS_SHOWN).rev().cloned().collect();
     if !fencings.is_empty() {
         lines.push(String::new());

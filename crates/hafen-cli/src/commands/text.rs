@@ -77,6 +77,11 @@ pub(super) fn confirm_to(
     Err(WrongInput(hint).into())
 }
 
+/// As a unified diff.
+pub(super) fn difference(before: &str, after: &str) -> String {
+    similar::TextDiff::from_lines(before, after).unified_diff().context_radius(2).to_string()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

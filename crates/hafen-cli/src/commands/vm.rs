@@ -29,7 +29,12 @@ pub(super) fn run(command: VmCommand, connection: &Connection) -> anyhow::Result
         VmCommand::Import { guests, how, .. } => life::import(&guests, &how, connection)?,
         VmCommand::Show { vm, history } => life::show(&vm, history, connection)?,
         VmCommand::Edit { vm, file, how } => life::edit(&vm, file.as_deref(), &how, connection)?,
-        VmCommand::Resize { vm, memory, max_memory, cpus, how } => {
+        VmCommand::Resize { vm, disk: Some((name, mib)), how, .. } => {
+            life::change(&vm, "resize", &how, connection, |cluster| {
+                cluster.prepare_growth(&vm, name.as_deref(), mib)
+            })?;
+        }
+        VmCommand::Resize { vm, memory, max_memory, cpus, how, .. } => {
             let wish = Resize { memory_mib: memory, max_memory_mib: max_memory, cpus };
             life::change(&vm, "resize", &how, connection, |cluster| {
                 cluster.prepare_resize(&vm, wish, how.restrict)

@@ -2,15 +2,17 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read, Seek, SeekFrom};
+use std::io::{self, BufReader, Read, Seek, SeekFrom};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use hafen_operations::hypervisor::NewFile;
+use hafen_setup::site::volumes::named;
 use hafen_vm::{Guest, Need, format_mib};
 use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
 use rustix::io::Errno;
 
+use super::volumes::{self, Active, NewVolume};
 use crate::libvirt::admin::virsh;
 
 const SCRATCH_DIR: &str = "/run/hafen/hypervisor";
@@ -90,6 +92,9 @@ pub(super) fn marked_folder(real: &Path) -> Option<&Path> {
 }
 
 pub(super) fn remove(path: &str) -> Result<(), String> {
+    if let Some(volume) = named(path) {
+        return volumes::remove(&volume);
+    }
     let removed = match fs::symlink_metadata(path) {
         Ok(found) if !found.is_file() => Err(io::Error::other("it is not a regular file")),
         _ => fs::remove_file(path),
@@ -102,6 +107,7 @@ pub(super) struct Files {
     /// This host's mark in each folder, or why it could not be made.
     marks: BTreeMap<PathBuf, io::Result<Scratch>>,
     made: Vec<Scratch>,
+    volumes: Vec<NewVolume>,
 }
 
 impl Files {
@@ -128,6 +134,10 @@ impl Files {
 
     pub(super) fn make(&mut self, wanted: &NewFile) -> Result<(), String> {
         let path = &wanted.path;
+        let _original = wanted.original.as_deref().map(Active::of).transpose()?;
+        if let Some(volume) = named(path) {
+            return self.make_volume(&volume, wanted).map_err(|why| format!("cannot make {path}: {why}"));
+        }
         let (scratch, file) = Scratch::create(path.as_ref()).map_err(|error| match error.kind() {
             io::ErrorKind::AlreadyExists => {
                 format!("{path} exists already. Delete it, or choose another name")
@@ -139,8 +149,40 @@ impl Files {
         Ok(())
     }
 
+    fn make_volume(&mut self, volume: &str, wanted: &NewFile) -> Result<(), String> {
+        let text = |error: io::Error| error.to_string();
+        let mut original = wanted.original.as_ref().map(File::open).transpose().map_err(text)?;
+        let bytes =
+            original.as_mut().map_or(Ok(wanted.mib << 20), |one| one.seek(SeekFrom::End(0))).map_err(text)?;
+        let (new, _active) = NewVolume::create(volume, bytes.div_ceil(1 << 20))?;
+        if let Some(mut original) = original {
+            let mut copy = OpenOptions::new().write(true).open(&wanted.path).map_err(text)?;
+            let copied = original
+                .rewind()
+                .and_then(|()| io::copy(&mut BufReader::with_capacity(COPY_BYTES, original), &mut copy));
+            copied.and_then(|_| copy.sync_all()).map_err(text)?;
+        }
+        self.volumes.push(new);
+        Ok(())
+    }
+
     pub(super) fn keep(&mut self) {
+        self.volumes.drain(..).for_each(std::mem::forget);
         self.made.drain(..).for_each(std::mem::forget);
+    }
+}
+
+/// Takes the space between two offsets, where the file system can do that.
+pub(super) fn reserve(file: &File, from: u64, to: u64) -> io::Result<()> {
+    let (bytes, room) = (to.saturating_sub(from), fstatvfs(file)?);
+    let free = room.f_bavail.saturating_mul(room.f_frsize);
+    if free < bytes {
+        let [needed, free] = [bytes.div_ceil(1 << 20), free >> 20].map(format_mib);
+        return Err(io::Error::other(format!("it needs {needed}, and {free} are free")));
+    }
+    match if bytes > 0 { fallocate(file, FallocateFlags::empty(), from, bytes) } else { Ok(()) } {
+        Ok(()) | Err(Errno::OPNOTSUPP) => Ok(()),
+        Err(error) => Err(error.into()),
     }
 }
 
@@ -149,17 +191,8 @@ fn fill(file: &File, wanted: &NewFile) -> io::Result<()> {
     let mut original = wanted.original.as_ref().map(File::open).transpose().map_err(unreadable)?;
     // A device has no length in its metadata.
     let bytes = original.as_mut().map_or(Ok(wanted.mib << 20), |one| one.seek(SeekFrom::End(0)))?;
-    if !wanted.is_thin && bytes > 0 {
-        let room = fstatvfs(file)?;
-        let free = room.f_bavail.saturating_mul(room.f_frsize);
-        if free < bytes {
-            let [needed, free] = [bytes.div_ceil(1 << 20), free >> 20].map(format_mib);
-            return Err(io::Error::other(format!("it needs {needed}, and {free} are free")));
-        }
-        match fallocate(file, FallocateFlags::empty(), 0, bytes) {
-            Ok(()) | Err(Errno::OPNOTSUPP) => {}
-            Err(error) => return Err(error.into()),
-        }
+    if !wanted.is_thin {
+        reserve(file, 0, bytes)?;
     }
     file.set_len(bytes)?;
     if let Some(mut original) = original {

@@ -3,7 +3,9 @@
 
 pub(crate) mod console;
 mod files;
+mod grow;
 mod offers;
+mod volumes;
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -68,7 +70,11 @@ fn answer(question: Question, files: &mut Files, attached: &mut Option<File>) ->
             json(Ok(needs.iter().map(|need| offers::offer(need, &marks, files)).collect::<Vec<_>>()))
         }
         Question::Resolve(paths) => {
-            let real = |path: String| files::real(&path).map_or(path, |real| real.display().to_string());
+            // A volume keeps its name whether or not it is active here.
+            let real = |path: String| match hafen_setup::site::volumes::named(&path) {
+                Some(volume) => format!("/dev/{volume}"),
+                None => files::real(&path).map_or(path, |real| real.display().to_string()),
+            };
             json(Ok(paths.into_iter().map(real).collect::<Vec<_>>()))
         }
         Question::Bases(paths) => json(Ok(paths.iter().map(|path| files::bases(path)).collect::<Vec<_>>())),
@@ -87,6 +93,8 @@ fn answer(question: Question, files: &mut Files, attached: &mut Option<File>) ->
         Question::Release(guest) if is_xl(&guest) => json(xl::release(&guest)),
         Question::Release(guest) => json(Libvirt::of(&guest)?.release(&guest)),
         Question::Make(file) => json(files.make(&file)),
+        Question::DiskSize(guest, target) => json(grow::size_mib(&guest, &target)),
+        Question::Grow(guest, target, mib) => json(grow::grow(&guest, &target, mib)),
         Question::Keep => {
             files.keep();
             Ok(Value::Null)

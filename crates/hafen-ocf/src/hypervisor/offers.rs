@@ -51,7 +51,9 @@ const GUEST_FLAGS: [&str; 24] = [
 
 pub(super) fn offer(need: &Need, marks: &[String], files: &Files) -> Result<Offer, String> {
     let (is_met, otherwise) = match need {
-        Need::Path(role, path) => return of_path(*role, path, marks, files),
+        Need::Path(role, path) => {
+            return super::volumes::offer(path).unwrap_or_else(|| of_path(*role, path, marks, files));
+        }
         Need::HostCpu => return Ok(Offer { identity: cpu_features(), ..Offer::default() }),
         Need::Device(_) => (true, ""),
         Need::Bridge(name) => {

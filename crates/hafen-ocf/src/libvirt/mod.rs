@@ -29,7 +29,7 @@ pub(crate) fn main(action: &str) -> i32 {
         "usage" | "help" => {
             println!("usage: libvirt {{start|stop|monitor|migrate_to|migrate_from|validate-all|meta-data}}")
         }
-        _ => return act(action).unwrap_or_else(|error| error.report()),
+        _ => return crate::volumes::around(action, "config", act).unwrap_or_else(|error| error.report()),
     }
     OcfCode::Success.exit_status()
 }

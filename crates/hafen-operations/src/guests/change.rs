@@ -1,13 +1,15 @@
 //! Reading and changing a definition. No change restarts the guest.
 
+use hafen_cib::Cib;
 use hafen_protocol::client::ChangeRecord;
 use hafen_scheduler::GUESTS_DIFFER;
-use hafen_vm::{Guest, Hypervisor, Sizes};
+use hafen_vm::{Guest, Hypervisor, Sizes, format_mib};
 
 use super::create::sizes_in_words;
 use super::{Prepared, refuse, stored};
 use crate::history::state_before;
 use crate::hypervisor::{Question, Session};
+use crate::problems::names;
 use crate::{Cluster, Failure, Transient};
 
 /// So many letters tell how one guest differs.
@@ -93,17 +95,69 @@ impl Cluster {
 
     /// The changes of a definition that are on record, the newest first, each with the text before and after.
     pub fn definition_history(&mut self, vm: &str) -> Result<Vec<(ChangeRecord, String, String)>, Failure> {
+        self.definition(vm)?;
+        self.history_of(|cib| stored(cib, vm).unwrap_or_default().text)
+    }
+
+    /// The same for any text that the configuration holds.
+    pub fn history_of(
+        &mut self,
+        text: impl Fn(&Cib) -> String,
+    ) -> Result<Vec<(ChangeRecord, String, String)>, Failure> {
         let (records, mut cib) = self.records()?;
-        let (mut after, mut found) = (stored(&cib, vm)?.text, Vec::new());
+        let (mut after, mut found) = (text(&cib), Vec::new());
         for record in records {
             let Some(earlier) = state_before(cib, &record) else { break };
-            let before = stored(&earlier, vm).unwrap_or_default().text;
+            let before = text(&earlier);
             if before != after {
                 found.push((record, before.clone(), after));
             }
             (cib, after) = (earlier, before);
         }
         Ok(found)
+    }
+
+    /// Prepares to enlarge a disk, which is named as in the definition. A guest's only disk needs no name.
+    pub fn prepare_growth(&mut self, vm: &str, disk: Option<&str>, mib: u64) -> Result<Prepared, Failure> {
+        let mut change = self.prepare()?;
+        let guest = stored(&change.base, vm)?;
+        let all: Vec<&String> =
+            guest.disks.iter().filter(|one| one.is_exclusive()).map(|one| &one.target).collect();
+        let target =
+            match all.iter().filter(|one| disk.is_none_or(|disk| **one == disk)).collect::<Vec<_>>()[..] {
+                [one] => (*one).clone(),
+                _ if all.is_empty() => return refuse(format!("{vm} has no disk of its own")),
+                _ => {
+                    return refuse(format!(
+                        "{vm} has the disks {}. Name one, as in --disk {}=30G",
+                        names(&all),
+                        all[0]
+                    ));
+                }
+            };
+        change.hosts.must_be_complete()?;
+        let host = match change.hosts.running(&guest.name)? {
+            Some((host, _)) => host,
+            None => {
+                change.hosts.fit(&change.base, guest.hypervisor, &guest.needs, &change.homes(vm, &[]))?.home
+            }
+        };
+        let now: u64 = change.hosts.ask(&host, &Question::DiskSize(guest.clone(), target.clone()))?;
+        if mib < now {
+            return refuse(format!("{target} of {vm} has {}, and a disk cannot shrink", format_mib(now)));
+        }
+        if mib > now {
+            change.lines.push(format!(
+                "Enlarge {target} of {vm} from {} to {}. That cannot be undone.",
+                format_mib(now),
+                format_mib(mib)
+            ));
+            change
+                .lines
+                .push("  Its partitions and file systems are enlarged from within the guest.".to_owned());
+            change.act = Some((host, Question::Grow(guest, target, mib)));
+        }
+        Ok(change)
     }
 
     /// Prepares a new definition that was made from `old`.

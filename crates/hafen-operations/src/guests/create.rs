@@ -7,6 +7,8 @@ use hafen_vm::{Guest, Hypervisor, Need, Recipe, Role, check_name, format_mib, vi
 use super::ties::Fit;
 use super::{Prepared, all_stored, refuse, stored};
 use crate::hypervisor::{NewFile, Question, identities};
+use crate::pools::{pool_of_volume, pools};
+use crate::problems::names;
 use crate::{Cluster, Failure};
 
 /// A disk of a new guest.
@@ -14,6 +16,8 @@ use crate::{Cluster, Failure};
 pub enum DiskWish {
     /// An empty one of so many MiB.
     New(u64),
+    /// The same in a pool of the site file.
+    InPool(String, u64),
     /// A file or device.
     Existing(String),
 }
@@ -90,14 +94,39 @@ impl Prepared {
     /// The path of a new file. The first folder that is given becomes the default.
     fn new_path(&mut self, storage: &Storage, beside: Option<&str>, file: &str) -> Result<String, Failure> {
         let Some(folder) = storage.folder.as_deref().or(beside).or(self.base.property("vm-folder")) else {
-            return refuse(
-                "new disks need a folder that all hosts share. Add --folder PATH; it is remembered",
-            );
+            return match &Vec::from_iter(pools(&self.base).into_keys())[..] {
+                [] => refuse(
+                    "new disks need a folder that all hosts share. Add --folder PATH; it is remembered",
+                ),
+                [only] => self.path_in_pool(only, file),
+                all => refuse(format!(
+                    "name the pool of a new disk, as in --disk {}:20G. There are {}",
+                    all[0],
+                    names(all)
+                )),
+            };
         };
         if storage.folder.is_some() && self.work.property("vm-folder").is_none() {
             self.work.set_property("vm-folder", folder);
         }
         Ok(Path::new(folder).join(file).display().to_string())
+    }
+
+    /// The path of a new disk in a pool. A volume has no suffix.
+    fn path_in_pool(&self, name: &str, file: &str) -> Result<String, Failure> {
+        let all = pools(&self.base);
+        match all.get(name) {
+            Some(pool) if pool.group().is_some() => {
+                Ok(format!("{}/{}", pool.folder(), file.trim_end_matches(".img")))
+            }
+            Some(pool) => Ok(format!("{}/{file}", pool.folder())),
+            None if all.is_empty() => refuse(format!(
+                "there is no pool '{name}'. Pools are defined in the site file: see `hafen site --help`"
+            )),
+            None => {
+                refuse(format!("there is no pool '{name}', only {}", names(&Vec::from_iter(all.into_keys()))))
+            }
+        }
     }
 
     /// Asks the hosts about a guest of which some files are still to be made.
@@ -156,9 +185,13 @@ impl Cluster {
         for (number, disk) in (1..).zip(&wish.disks) {
             let path = match disk {
                 DiskWish::Existing(path) => change.hosts.must_be_complete().map(|()| path.clone())?,
-                DiskWish::New(0) => return refuse("a disk cannot have the size 0"),
-                DiskWish::New(mib) => {
-                    let path = change.new_path(&wish.storage, None, &format!("{name}-disk{number}.img"))?;
+                DiskWish::New(0) | DiskWish::InPool(_, 0) => return refuse("a disk cannot have the size 0"),
+                DiskWish::New(mib) | DiskWish::InPool(_, mib) => {
+                    let file = format!("{name}-disk{number}.img");
+                    let path = match disk {
+                        DiskWish::InPool(pool, _) => change.path_in_pool(pool, &file)?,
+                        _ => change.new_path(&wish.storage, None, &file)?,
+                    };
                     files.push(NewFile {
                         path: path.clone(),
                         mib: *mib,
@@ -234,7 +267,11 @@ impl Cluster {
                 return refuse(format!("{old} cannot be copied: it is not given as a file or device"));
             }
             let beside = Some(folder_of(old)).filter(|_| !old.starts_with("/dev/"));
-            copies.push((old.clone(), change.new_path(storage, beside, &file)?));
+            let path = match pool_of_volume(&change.base, old).filter(|_| storage.folder.is_none()) {
+                Some(pool) => change.path_in_pool(&pool, &file)?,
+                None => change.new_path(storage, beside, &file)?,
+            };
+            copies.push((old.clone(), path));
         }
         let guest = original.cloned(name, &copies, identities()).map_err(Failure::Machine)?;
         let files: Vec<_> = copies

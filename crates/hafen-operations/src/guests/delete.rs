@@ -5,6 +5,7 @@ use hafen_vm::{Guest, Need, Role, virtual_machine};
 
 use super::{Prepared, refuse};
 use crate::hypervisor::Question;
+use crate::pools::pool_of_volume;
 use crate::switches::switch;
 use crate::{Cluster, Failure, Switch};
 
@@ -38,8 +39,11 @@ impl Prepared {
         let real = self.hosts.resolve(&fit.home, files.into_iter())?.into_values();
         Ok((
             fit.home,
-            real.filter(|path| !path.starts_with("/dev/") && used.values().all(|other| other != path))
-                .collect(),
+            real.filter(|path| {
+                (!path.starts_with("/dev/") || pool_of_volume(&self.base, path).is_some())
+                    && used.values().all(|other| other != path)
+            })
+            .collect(),
         ))
     }
 }
@@ -57,7 +61,7 @@ fn free_dependents(cib: &mut Cib, vm: &str) {
 }
 
 impl Cluster {
-    /// The files that can be deleted with a guest: those that it writes and no other guest uses. Never devices.
+    /// The files that can be deleted with a guest: those that it writes and no other guest uses. Of devices, only the volumes of pools.
     pub fn deletable_files(&mut self, vm: &str) -> Result<Vec<String>, Failure> {
         Ok(self.prepare()?.own_files(vm)?.1)
     }

@@ -22,6 +22,7 @@ pub(super) fn storage_of<'c>(cib: &'c Cib, need: &Need) -> Option<Resource<'c>> 
     let folder = |one: Resource<'_>| match one.agent_type() {
         "Filesystem" => one.instance_attribute("directory").map(str::to_owned),
         "LVM" => Some(format!("/dev/{}", one.instance_attribute("volgrpname")?)),
+        "pool" => Some(format!("/dev/{}", one.instance_attribute("volume_group")?)),
         "LVM-activate" => Some(format!(
             "/dev/{}/{}",
             one.instance_attribute("vgname")?,

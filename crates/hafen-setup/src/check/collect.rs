@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use hafen_cib::Cib;
 use hafen_client::{Client, ClientError};
 use hafen_protocol::client::{Reply, Request, failed_devices};
+use hafen_site::{Findings, Site};
 
 use super::{Answer, DaemonView, Situation};
 use crate::corosync_conf::{self, CorosyncConf, NodeEntry};
@@ -70,7 +71,17 @@ pub fn collect(host: &Host, drill: bool, tell: &mut dyn FnMut(&str)) -> Situatio
     nodes.retain(|node| !matches!(situation.others.get(&node.name), Some(Answer::Silent { .. })));
     // Without the cluster's certificates nobody can be asked, and that is told already.
     situation.machines = Survey::take(host, &nodes, situation.cib.as_ref()).unwrap_or_default();
+    situation.site = situation.cib.as_ref().and_then(|cib| site(host, cib));
     situation
+}
+
+fn site(host: &Host, cib: &Cib) -> Option<Findings> {
+    let checked = |site| crate::site::check(host, &site, cib).map_err(|error| error.to_string());
+    Some(Site::stored(cib).transpose()?.and_then(checked).unwrap_or_else(|why| {
+        let mut findings = Findings::default();
+        findings.warning(0, "", "the hosts were not compared with the site file", why);
+        findings
+    }))
 }
 
 /// An error as what and mend.

@@ -76,6 +76,8 @@ pub enum Topic {
     SinglePoint,
     /// libvirt and Xen.
     Machines,
+    /// The hosts are as the site file says.
+    Site,
 }
 
 impl Topic {
@@ -96,6 +98,7 @@ impl Topic {
             Self::Quorum => "quorum",
             Self::SinglePoint => "single",
             Self::Machines => "vms",
+            Self::Site => "site",
         }
     }
 }
@@ -178,6 +181,8 @@ pub struct Situation {
     pub cib: Option<Cib>,
     /// What the hosts say about libvirt and Xen.
     pub machines: Survey,
+    /// How the hosts differ from the site file; none where there is none.
+    pub site: Option<hafen_site::Findings>,
     /// When all of it was asked for, in seconds since 1970.
     pub now: u64,
 }
@@ -249,6 +254,7 @@ pub fn judge(situation: &Situation) -> Vec<Line> {
     fencing::judge(situation, &mut lines);
     quorum::judge(situation, &mut lines);
     machines::judge(situation, &mut lines);
+    site(situation, &mut lines);
     let mut lines = lines.0;
     lines.sort_by(|left, right| {
         (left.topic, std::cmp::Reverse(left.level)).cmp(&(right.topic, std::cmp::Reverse(right.level)))
@@ -260,6 +266,24 @@ pub fn judge(situation: &Situation) -> Vec<Line> {
 /// The worst level of some lines.
 pub fn worst(lines: &[Line]) -> Level {
     lines.iter().map(|line| line.level).max().unwrap_or(Level::Ok)
+}
+
+fn site(situation: &Situation, lines: &mut Lines) {
+    let Some(findings) = &situation.site else { return };
+    for one in &findings.0 {
+        // The hosts tell lost cables and paths themselves.
+        if lines.0.iter().all(|line| line.what != one.what) {
+            lines.add(
+                Topic::Site,
+                if one.is_error { Level::Error } else { Level::Warning },
+                one.text(),
+                &one.fix,
+            );
+        }
+    }
+    if !findings.has_errors() {
+        lines.ok(Topic::Site, "the hosts are as the site file says");
+    }
 }
 
 /// What should protect the cluster and does not.

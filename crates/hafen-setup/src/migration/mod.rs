@@ -293,16 +293,10 @@ pub fn refresh_all(host: &Host) -> Vec<String> {
     notes
 }
 
-/// Does work that may hang on shared storage. The thread of work that hangs ends by itself.
+/// Does work that may hang on shared storage.
 fn in_time<T: Send + 'static>(
     what: &str,
     work: impl FnOnce() -> Result<T, SetupError> + Send + 'static,
 ) -> Result<T, SetupError> {
-    const TIMEOUT: Duration = Duration::from_secs(25);
-    let (sender, receiver) = std::sync::mpsc::channel();
-    thread::spawn(move || drop(sender.send(work())));
-    receiver.recv_timeout(TIMEOUT).unwrap_or_else(|_| {
-        let what = format!("{what} took more than {} s", TIMEOUT.as_secs());
-        Err(SetupError::unreachable(what, "Check whether the shared storage hangs"))
-    })
+    crate::services::in_time(what, Duration::from_secs(25), work)
 }

@@ -14,6 +14,7 @@ use super::cluster_of;
 use crate::arguments::{Connection, NewDisks, Previewed, VmCreate};
 use crate::commands::alarm::utc;
 use crate::commands::editing::{self, agree, manner};
+use crate::commands::text::difference;
 use crate::exit::{WrongInput, error_text};
 use crate::target;
 
@@ -136,10 +137,6 @@ pub(super) fn import(words: &[String], how: &Previewed, connection: &Connection)
         );
     }
     carry_out(&mut cluster, change, how)
-}
-
-fn difference(before: &str, after: &str) -> String {
-    similar::TextDiff::from_lines(before, after).unified_diff().context_radius(2).to_string()
 }
 
 pub(super) fn show(vm: &str, history: bool, connection: &Connection) -> anyhow::Result<()> {

@@ -1,0 +1,76 @@
+//! The command lines of `hafen site` and `hafen storage`.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+
+use super::Assent;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum SiteCommand {
+    /// Write a site file from what the hosts have today
+    #[command(after_help = "Examples:\n  hafen site init\n  hafen site init - | less")]
+    Init {
+        /// File to write. It must not exist. - prints it
+        #[arg(default_value = "site.toml")]
+        file: PathBuf,
+    },
+    /// Show what an apply would change on each host, and what that interrupts
+    #[command(after_help = "Example:\n  hafen site plan\n\nExit status 65: the site file cannot be applied.")]
+    Plan(SiteChange),
+    /// Change the hosts, one after the other, and store the site file in the cluster
+    ///
+    /// A host leaves the cluster before its network is touched. If it cannot rejoin within a minute, it restores its old
+    /// network and the apply stops. After an interruption, run it again.
+    #[command(after_help = "Examples:\n  hafen site apply\n  hafen site apply new.toml --erase vms")]
+    Apply {
+        #[command(flatten)]
+        change: SiteChange,
+        /// Drop what was written by hand into managed files. Copies are kept in /var/lib/hafen/replaced
+        #[arg(long)]
+        overwrite: bool,
+        #[command(flatten)]
+        assent: Assent,
+    },
+    /// Compare the hosts with the stored site file, and look for lost cables and paths
+    #[command(after_help = "Exit status 1: a host differs from the site file.")]
+    Check {
+        /// Compare with this file instead
+        file: Option<PathBuf>,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Print the stored site file
+    Show {
+        /// Print its changes instead, the newest first
+        #[arg(long)]
+        history: bool,
+    },
+    /// Change this host's network as it was ordered (started by systemd)
+    #[command(hide = true)]
+    Worker {
+        /// Only restore the files of a change that a reset has interrupted
+        #[arg(long)]
+        boot: bool,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct SiteChange {
+    /// The site file. - reads standard input (default: ./site.toml, or else the stored one)
+    pub(crate) file: Option<PathBuf>,
+    /// Destroy what is on this LUN, to make a pool of it. Repeatable
+    #[arg(long, value_name = "LUN")]
+    pub(crate) erase: Vec<String>,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum StorageCommand {
+    /// List the pools with their free space, and the VMs that use them
+    List {
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+}

@@ -1,0 +1,77 @@
+//! `hafen storage`.
+
+use std::process::ExitCode;
+
+use hafen_setup::site::space;
+use hafen_site::{Space, pools};
+use serde::Serialize;
+
+use super::setup::this_host;
+use super::site::stored;
+use crate::arguments::{Connection, StorageCommand};
+use crate::target;
+
+#[derive(Serialize)]
+struct Row<'a> {
+    name: &'a str,
+    r#type: &'a str,
+    path: String,
+    #[serde(flatten)]
+    space: Option<Space>,
+    vms: Vec<String>,
+    warning: Option<String>,
+}
+
+pub(super) fn run(
+    StorageCommand::List { json }: StorageCommand,
+    connection: &Connection,
+) -> anyhow::Result<ExitCode> {
+    let mut cluster = hafen_operations::Cluster::of_daemon(target::connect(connection)?);
+    let (cib, told) = (cluster.cib(false)?, hafen_operations::pool_spaces(&cluster.running()?.status()?));
+    let (site, may_measure) = (stored(&cib)?, this_host().is_ok());
+    let rows = site.pools.iter().map(|(name, pool)| {
+        // A host in standby has no pools.
+        let space = may_measure.then(|| space(pool).ok()).flatten().or(told.get(name).copied());
+        let warning = space.and_then(|space| space.warning(name, pool)).map(|(what, _)| what);
+        Row {
+            name,
+            r#type: pool.word(),
+            path: pool.folder(),
+            space,
+            vms: pools::users(&cib, &pool.folder()),
+            warning,
+        }
+    });
+    let rows: Vec<Row<'_>> = rows.collect();
+    if json {
+        outln!("{}", serde_json::to_string_pretty(&rows)?);
+    } else if rows.is_empty() {
+        outln!("There are no pools. Add a section [pool.NAME] to the site file.");
+    } else {
+        print(&rows);
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn print(rows: &[Row<'_>]) {
+    let cells = |row: &Row<'_>| {
+        let sizes = row.space.map(|space| {
+            [
+                Space::words(space.size_mib),
+                Space::words(space.free_mib),
+                format!("{} %", space.used_percent()),
+            ]
+        });
+        let [size, free, used] = sizes.unwrap_or_else(|| ["-"; 3].map(str::to_owned));
+        [row.name.to_owned(), row.r#type.to_owned(), size, free, used, row.path.clone(), row.vms.join(", ")]
+    };
+    let heads = ["POOL", "TYPE", "SIZE", "FREE", "USED", "PATH", "VMS"].map(str::to_owned);
+    let table: Vec<[String; 7]> = [heads].into_iter().chain(rows.iter().map(cells)).collect();
+    for line in &table {
+        let padded = line.iter().enumerate().map(|(at, cell)| {
+            format!("{cell:<0$}", table.iter().map(|line| line[at].len()).max().unwrap_or(0))
+        });
+        outln!("{}", padded.collect::<Vec<_>>().join("  ").trim_end());
+    }
+    rows.iter().filter_map(|row| row.warning.as_ref()).for_each(|what| outln!("WARNING: {what}."));
+}

@@ -1,0 +1,91 @@
+//! Enlarging the disk of a guest, whether or not it runs.
+
+use std::fs::OpenOptions;
+use std::process::Command;
+
+use hafen_setup::site::volumes::named;
+use hafen_vm::{Disk, Guest, Hypervisor};
+use serde_json::Value;
+
+use super::files::{real, reserve};
+use super::{deadline, running, volumes};
+use crate::libvirt::admin::virsh;
+use crate::program;
+
+fn disk<'g>(guest: &'g Guest, target: &str) -> Result<&'g Disk, String> {
+    guest
+        .disks
+        .iter()
+        .find(|disk| disk.target == target)
+        .ok_or_else(|| format!("{} has no disk {target}", guest.name))
+}
+
+/// The path of an image, and its format by the definition. A guest can make a raw image look like any other.
+fn image(guest: &Guest, disk: &Disk) -> Result<(String, &'static str), String> {
+    let path = real(&disk.source).ok().filter(|path| path.is_file());
+    let path = path.ok_or_else(|| {
+        format!("{} is neither an image nor a volume of a pool. Enlarge it on its storage", disk.source)
+    })?;
+    let entries: Vec<&str> = if guest.hypervisor == Hypervisor::Xl {
+        guest.text.split(['"', '\'']).collect()
+    } else {
+        guest.text.split("<disk ").collect()
+    };
+    let own = entries.iter().filter(|entry| entry.contains(&disk.source));
+    let is_qcow2 = own
+        .filter_map(|entry| entry.split("</disk>").next()?.split("<backingStore").next())
+        .any(|entry| entry.replace(&disk.source, "").contains("qcow2"));
+    Ok((path.display().to_string(), if is_qcow2 { "qcow2" } else { "raw" }))
+}
+
+/// As the guest sees it.
+pub(super) fn size_mib(guest: &Guest, target: &str) -> Result<u64, String> {
+    let disk = disk(guest, target)?;
+    if let Some(volume) = named(&disk.source) {
+        return volumes::size_mib(&volume);
+    }
+    let (path, format) = image(guest, disk)?;
+    let told = program::run(
+        Command::new("qemu-img").args(["info", "-U", "--output=json", "-f", format, &path]),
+        deadline(),
+    )?;
+    let bytes = serde_json::from_str::<Value>(&told).ok().and_then(|told| told["virtual-size"].as_u64());
+    Ok(bytes.ok_or("qemu-img does not tell the size")?.div_ceil(1 << 20))
+}
+
+pub(super) fn grow(guest: &Guest, target: &str, mib: u64) -> Result<(), String> {
+    if mib < size_mib(guest, target)? {
+        return Err("a disk cannot shrink".to_owned());
+    }
+    let (disk, runs) = (disk(guest, target)?, running(guest)?.is_some());
+    let tell = |mib: u64| {
+        virsh(&["blockresize", "--domain", &guest.name, "--path", target, "--size", &format!("{mib}MiB")])
+            .map(drop)
+    };
+    let is_told = runs && guest.hypervisor == Hypervisor::Kvm;
+    if let Some(volume) = named(&disk.source) {
+        // Xen's backend notices it by itself.
+        return volumes::grow(&volume, mib)
+            .and_then(|()| if is_told { tell(volumes::size_mib(&volume)?) } else { Ok(()) });
+    }
+    let (path, format) = image(guest, disk)?;
+    if runs && !is_told {
+        return Err("Xen cannot enlarge an image while its guest runs. Stop the guest first".to_owned());
+    }
+    if format == "raw" {
+        let reserved = OpenOptions::new()
+            .write(true)
+            .open(&path)
+            .and_then(|file| reserve(&file, file.metadata()?.len(), mib << 20));
+        reserved.map_err(|error| format!("cannot enlarge {path}: {error}"))?;
+    }
+    if is_told {
+        tell(mib)
+    } else {
+        program::run(
+            Command::new("qemu-img").args(["resize", "-f", format, &path, &format!("{mib}M")]),
+            deadline(),
+        )
+        .map(drop)
+    }
+}

@@ -1,0 +1,105 @@
+//! Making, growing and removing the volumes of pools.
+
+use std::path::Path;
+
+use hafen_operations::hypervisor::Offer;
+use hafen_setup::site::volumes::{is_pool, lvm, named};
+use hafen_vm::format_mib;
+
+fn run(words: &[&str]) -> Result<String, String> {
+    lvm(words).map(|text| text.trim().to_owned()).map_err(|error| error.to_string())
+}
+
+fn mib(tool: &str, field: &str, of: &str) -> Result<u64, String> {
+    let bytes = run(&[tool, "--noheadings", "--nosuffix", "--units", "b", "-o", field, of])?;
+    bytes.parse::<u64>().map(|bytes| bytes >> 20).map_err(|_| format!("{tool} printed '{bytes}' as a size"))
+}
+
+fn must_have_room(volume: &str, needed: u64) -> Result<(), String> {
+    let group = volume.split('/').next().unwrap_or_default();
+    let free = mib("vgs", "vg_free", group)?;
+    if free < needed {
+        Err(format!("the disk needs {}, and {group} has {} free", format_mib(needed), format_mib(free)))
+    } else {
+        Ok(())
+    }
+}
+
+/// The offer for a pool or one of its volumes, which need not be active here. None for any other path.
+pub(super) fn offer(path: &str) -> Option<Result<Offer, String>> {
+    if path.strip_prefix("/dev/").is_some_and(is_pool) {
+        return Some(Ok(Offer::default()));
+    }
+    let identity =
+        run(&["lvs", "--noheadings", "-o", "lv_uuid", &named(path)?]).map_err(|_| "is missing".to_owned());
+    Some(identity.map(|identity| Offer { identity, format: "raw".to_owned(), looks_local: false }))
+}
+
+/// A volume that this host has activated for a moment.
+pub(super) struct Active(Option<String>);
+
+impl Active {
+    /// Does nothing to other paths, and to a volume that is active already.
+    pub(super) fn of(path: &str) -> Result<Self, String> {
+        let volume = named(path).filter(|_| !Path::new(path).exists());
+        volume.iter().try_for_each(|volume| run(&["lvchange", "-aey", volume]).map(drop))?;
+        Ok(Self(volume))
+    }
+}
+
+impl Drop for Active {
+    fn drop(&mut self) {
+        let _ = self.0.as_ref().map(|volume| run(&["lvchange", "-an", volume]));
+    }
+}
+
+/// A volume that is removed when this is dropped.
+pub(super) struct NewVolume(String);
+
+impl NewVolume {
+    /// It is active until the second is dropped. LVM wipes the signatures that an earlier volume has left.
+    pub(super) fn create(volume: &str, size_mib: u64) -> Result<(Self, Active), String> {
+        let (group, name) = volume.split_once('/').unwrap_or_default();
+        if run(&["lvs", volume]).is_ok() {
+            return Err(format!("/dev/{volume} exists already. Delete it, or choose another name"));
+        }
+        must_have_room(volume, size_mib)?;
+        run(&[
+            "lvcreate",
+            "--yes",
+            "-aey",
+            "--wipesignatures",
+            "y",
+            "--size",
+            &format!("{size_mib}m"),
+            "--name",
+            name,
+            group,
+        ])?;
+        Ok((Self(volume.to_owned()), Active(Some(volume.to_owned()))))
+    }
+}
+
+impl Drop for NewVolume {
+    fn drop(&mut self) {
+        let _ = remove(&self.0);
+    }
+}
+
+/// LVM refuses while it is open here, or active elsewhere.
+pub(super) fn remove(volume: &str) -> Result<(), String> {
+    run(&["lvremove", "--yes", volume]).map(drop)
+}
+
+pub(super) fn size_mib(volume: &str) -> Result<u64, String> {
+    mib("lvs", "lv_size", volume)
+}
+
+pub(super) fn grow(volume: &str, to_mib: u64) -> Result<(), String> {
+    let more = to_mib.saturating_sub(size_mib(volume)?);
+    if more > 0 {
+        must_have_room(volume, more)?;
+        run(&["lvextend", "--size", &format!("{to_mib}m"), volume])?;
+    }
+    Ok(())
+}

@@ -1,0 +1,268 @@
+//! The agents below the volumes of a pool: `ocf:hafen:dlm`, `ocf:hafen:lvmlockd` and `ocf:hafen:pool`.
+
+pub(crate) mod proof;
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use hafen_setup::corosync_conf::CorosyncConf;
+use hafen_setup::site::volumes::{POOLS_DIR, is_name};
+use hafen_setup::{Paths, surroundings};
+use hafen_sys::{CommandHooks, PidFd, Signal};
+
+use crate::deadline::Deadline;
+use crate::description::{Agent, Description, parameter};
+use crate::operation::Operation;
+use crate::outcome::{AgentError, OcfCode};
+use crate::program;
+
+const LOCKSPACES: &str = "/sys/kernel/dlm";
+const ACTIONS: &[(&str, u32, Option<u32>)] = &[
+    ("start", 120, None),
+    ("stop", 120, None),
+    ("monitor", 60, Some(30)),
+    ("validate-all", 20, None),
+    ("meta-data", 5, None),
+];
+
+pub(crate) fn metadata(name: &str) -> String {
+    let (short, long, unique, parameters): (_, _, _, &[Description]) = match name {
+        "dlm" => (
+            "The kernel's distributed lock manager",
+            "Runs dlm_controld, which gets its proof of fencing from Hafen. Clone it with interleave=true, and give its monitor on-fail=fence.",
+            "",
+            &[],
+        ),
+        "lvmlockd" => (
+            "LVM's lock daemon",
+            "Runs lvmlockd. Clone it with interleave=true, after and beside ocf:hafen:dlm. lvm.conf needs use_lvmlockd = 1.",
+            "",
+            &[parameter!(
+                "daemon_timeout",
+                "integer",
+                None,
+                false,
+                "Not used",
+                "Accepted from configurations of clvmd. The operation's timeout counts."
+            )],
+        ),
+        _ => (
+            "A volume group as a pool for the disks of VMs",
+            "Joins the lockspace of a shared volume group. ocf:hafen:libvirt and ocf:hafen:xen then activate its volumes where their guests run.",
+            "volume_group",
+            &[parameter!(
+                "volume_group",
+                "string",
+                None,
+                true,
+                "Volume group",
+                "A volume group with the lock type dlm."
+            )],
+        ),
+    };
+    Agent { name, short, long, unique, fixed: None, parameters, actions: ACTIONS }.to_xml()
+}
+
+/// The volume group of a pool.
+pub(crate) fn group(variable: impl Fn(&str) -> Option<String>) -> Result<String, AgentError> {
+    let group = variable("OCF_RESKEY_volume_group").filter(|group| is_name(group));
+    group.ok_or_else(|| {
+        AgentError::new(OcfCode::Configured, "volume_group must be the name of a volume group")
+    })
+}
+
+/// Runs an action with the parameters of the environment; the exit status.
+pub(crate) fn main(name: &str, action: &str) -> i32 {
+    match action {
+        "meta-data" => print!("{}", metadata(name)),
+        "usage" | "help" => println!("usage: {name} {{start|stop|monitor|validate-all|meta-data}}"),
+        _ => return act(name, action).map_or_else(|error| error.report(), OcfCode::exit_status),
+    }
+    OcfCode::Success.exit_status()
+}
+
+fn act(name: &str, action: &str) -> Result<OcfCode, AgentError> {
+    let variable = |name: &str| std::env::var(name).ok();
+    let tools = Tools(Deadline::after(Operation::from_variables(variable).own_limit()));
+    let state = |runs: bool| Ok(if runs { OcfCode::Success } else { OcfCode::NotRunning });
+    match (name, action) {
+        ("dlm", "monitor") if process("dlm_controld").is_none() && !lockspaces().is_empty() => {
+            return Err(AgentError::generic(
+                "dlm_controld has died and left its lockspaces behind. Only a reboot ends them",
+            ));
+        }
+        ("dlm", "monitor") => return state(process("dlm_controld").is_some()),
+        ("dlm", "start") => tools.start_dlm()?,
+        ("dlm", "stop") => tools.stop_dlm()?,
+        ("lvmlockd", "monitor") => return state(process("lvmlockd").is_some()),
+        ("lvmlockd", "start") => tools.start_lvmlockd()?,
+        ("lvmlockd", "stop") => tools.stop_lvmlockd()?,
+        ("pool", "monitor") => {
+            return group(variable).map_or(Ok(false), |group| is_started(&group)).and_then(state);
+        }
+        ("pool", "start") => tools.start_pool(&group(variable)?)?,
+        ("pool", "stop") => group(variable).map_or(Ok(()), |group| tools.stop_pool(&group))?,
+        ("pool", "validate-all") => drop(group(variable)?),
+        (_, "validate-all") => {}
+        _ => {
+            return Err(AgentError::new(
+                OcfCode::Unimplemented,
+                format!("ocf:hafen:{name} has no action '{action}'"),
+            ));
+        }
+    }
+    Ok(OcfCode::Success)
+}
+
+/// The oldest process of a name: dlm_controld has a helper.
+fn process(name: &str) -> Option<u32> {
+    surroundings::processes_named(&Paths::default(), name).into_iter().min()
+}
+
+fn lockspaces() -> Vec<String> {
+    fs::read_dir(LOCKSPACES)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|entry| entry.file_name().to_string_lossy().into_owned())
+        .collect()
+}
+
+fn mark(group: &str) -> PathBuf {
+    Path::new(POOLS_DIR).join(group)
+}
+
+/// Keeps the mark in step, by which the agents for guests know the pool.
+fn is_started(group: &str) -> Result<bool, AgentError> {
+    let is_joined = lockspaces().contains(&format!("lvm_{group}"));
+    if !is_joined {
+        let _ = fs::remove_file(mark(group));
+    } else if !mark(group).exists() {
+        let marked = hafen_sys::closed_folder(POOLS_DIR.as_ref()).and_then(|()| fs::write(mark(group), ""));
+        marked.map_err(|error| AgentError::generic(format!("cannot write to {POOLS_DIR}: {error}")))?;
+    }
+    Ok(is_joined)
+}
+
+struct Tools(Deadline);
+
+impl Tools {
+    /// None of the words of `line` has a space.
+    fn run(&self, line: &str) -> Result<String, AgentError> {
+        let mut words = line.split(' ');
+        let mut command = Command::new(words.next().unwrap_or_default());
+        program::run(command.args(words).new_session(), self.0)
+            .map_err(|why| AgentError::generic(format!("{line}: {why}")))
+    }
+
+    fn until(&self, failure: &str, holds: impl Fn() -> bool) -> Result<(), AgentError> {
+        self.0
+            .poll(|| {
+                holds().then_some(()).or_else(|| {
+                    std::thread::sleep(Duration::from_millis(100));
+                    None
+                })
+            })
+            .ok_or_else(|| AgentError::generic(failure))
+    }
+
+    fn needs(program: &str, package: &str) -> Result<(), AgentError> {
+        match ["/usr/sbin", "/sbin"].iter().any(|folder| Path::new(folder).join(program).exists()) {
+            true => Ok(()),
+            false => Err(AgentError::new(
+                OcfCode::NotInstalled,
+                format!("{program} is missing. Install {package}"),
+            )),
+        }
+    }
+
+    fn end(&self, name: &str) -> Result<(), AgentError> {
+        for pid in surroundings::processes_named(&Paths::default(), name) {
+            let _ = PidFd::open(pid).and_then(|handle| handle.signal(Signal::TERM));
+        }
+        self.until(&format!("{name} does not end"), || process(name).is_none())
+    }
+
+    fn start_dlm(&self) -> Result<(), AgentError> {
+        Self::needs("dlm_controld", "dlm-controld")?;
+        if process("dlm_controld").is_none() {
+            self.run("modprobe dlm")?;
+            if !Path::new("/sys/kernel/config/dlm").exists() {
+                self.run("mount -t configfs configfs /sys/kernel/config")?;
+            }
+            // Over TCP, the DLM refuses hosts with several addresses.
+            let conf = fs::read_to_string(Paths::default().corosync_conf())
+                .ok()
+                .and_then(|text| text.parse::<CorosyncConf>().ok());
+            let protocol = if conf.is_some_and(|conf| conf.links().len() > 1) { "sctp" } else { "tcp" };
+            // Hafen itself fences the hosts that it has not seen since the start.
+            self.run(&format!(
+                "dlm_controld --protocol {protocol} --enable_startup_fencing 0 --fence_all {}",
+                proof::PATH
+            ))?;
+        }
+        self.until("dlm_controld does not answer. See `journalctl -t dlm_controld`", || {
+            self.run("dlm_tool status").is_ok_and(|text| text.contains("quorate"))
+        })
+    }
+
+    fn stop_dlm(&self) -> Result<(), AgentError> {
+        match self.0.at_most(Duration::from_secs(10)).poll(|| lockspaces().is_empty().then_some(())) {
+            Some(()) => self.end("dlm_controld"),
+            None => Err(AgentError::generic(format!(
+                "the lockspaces {} are still in use",
+                lockspaces().join(", ")
+            ))),
+        }
+    }
+
+    fn start_lvmlockd(&self) -> Result<(), AgentError> {
+        Self::needs("lvmlockd", "lvm2-lockd")?;
+        if !self.run("lvmconfig --typeconfig full global/use_lvmlockd")?.contains("=1") {
+            return Err(AgentError::new(OcfCode::NotInstalled, "set use_lvmlockd = 1 in /etc/lvm/lvm.conf"));
+        }
+        if process("lvmlockd").is_none() {
+            self.run("lvmlockd --gl-type dlm")?;
+        }
+        self.until("lvmlockd does not answer. See `journalctl -t lvmlockd`", || {
+            self.run("lvmlockctl --info").is_ok()
+        })
+    }
+
+    fn stop_lvmlockd(&self) -> Result<(), AgentError> {
+        if process("lvmlockd").is_none() {
+            return Ok(());
+        }
+        // It keeps those in which a volume is active.
+        let _ = self.run("lvmlockctl --stop-lockspaces --wait 1");
+        self.until("volumes of shared volume groups are still active", || {
+            lockspaces().iter().all(|name| !name.starts_with("lvm_"))
+        })?;
+        self.end("lvmlockd")
+    }
+
+    fn start_pool(&self, group: &str) -> Result<(), AgentError> {
+        // After a boot, the LUN may appear a little later.
+        let patience = self.0.at_most(self.0.left() / 2);
+        while let Err(error) = self.run(&format!("vgchange --lock-start {group}")) {
+            if patience.has_passed() {
+                return Err(error);
+            }
+            std::thread::sleep(Duration::from_secs(2));
+        }
+        is_started(group)?.then_some(()).ok_or_else(|| {
+            AgentError::generic(format!("{group} is not a volume group with the lock type dlm"))
+        })
+    }
+
+    fn stop_pool(&self, group: &str) -> Result<(), AgentError> {
+        if is_started(group)? {
+            self.run(&format!("vgchange --activate n {group}"))?;
+            self.run(&format!("vgchange --lock-stop {group}"))?;
+            self.until("the lockspace is still in use", || is_started(group) == Ok(false))?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,29 @@
+//! The pools of the site file.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use hafen_cib::Cib;
+use hafen_protocol::client::StatusReport;
+use hafen_site::{Pool, Site, Space};
+
+pub(crate) fn pools(cib: &Cib) -> BTreeMap<String, Pool> {
+    Site::stored(cib).ok().flatten().unwrap_or_default().pools
+}
+
+/// The pool of which a path is a volume.
+pub(crate) fn pool_of_volume(cib: &Cib, path: &str) -> Option<String> {
+    let holds =
+        |pool: &Pool| pool.group().is_some() && Path::new(path).parent() == Some(Path::new(&pool.folder()));
+    pools(cib).into_iter().find(|(_, pool)| holds(pool)).map(|(name, _)| name)
+}
+
+/// The space of the pools, as the coordinator has last measured it.
+#[must_use]
+pub fn pool_spaces(status: &StatusReport) -> BTreeMap<String, Space> {
+    let coordinator = status.hosts.iter().find(|host| Some(&host.name) == status.coordinator.as_ref());
+    coordinator
+        .and_then(|host| host.attributes.get(Space::ATTRIBUTE))
+        .map(|value| Space::all(value))
+        .unwrap_or_default()
+}

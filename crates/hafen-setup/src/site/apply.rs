@@ -1,0 +1,278 @@
+//! `hafen site apply`: stage after stage, host after host.
+//!
+//! Nothing records how far it has come. The plan is made from what the hosts have, so the next apply finds what is left.
+
+use std::thread;
+use std::time::{Duration, Instant};
+
+use hafen_cib::Cib;
+use hafen_client::{Client, Waiting};
+use hafen_operations::{Cluster, Failure};
+use hafen_protocol::client::StatusReport;
+use hafen_site::{Plan, Site, Stage, Work, pools};
+
+use super::worker::{self, CHANGE_TIMEOUT, Phase};
+use super::{Answer, Order, Question, Survey, ask, ask_all, steps};
+use crate::{Host, SetupError, running};
+
+const DAEMON_TIMEOUT: Duration = Duration::from_secs(30);
+/// A host that changes its network, or boots after a reset, answers again within this time.
+const SILENCE_TIMEOUT: Duration = Duration::from_secs(600);
+/// LUNs and multipath devices appear within this time.
+const APPEAR_TIMEOUT: Duration = Duration::from_secs(30);
+const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+
+fn refused(failure: Failure) -> SetupError {
+    SetupError::state(failure.to_string(), "")
+}
+
+/// The cluster, by this host's daemon.
+pub fn cluster(host: &Host) -> Result<Cluster, SetupError> {
+    let client = Client::connect(&host.paths.daemon_socket(), DAEMON_TIMEOUT);
+    Ok(Cluster::of_daemon(client.map_err(|error| SetupError::unreachable(error.to_string(), ""))?))
+}
+
+/// Waits for the end of a host's change of its network. Returns why it failed, if it did.
+fn await_change(host: &Host, name: &str) -> Result<Option<String>, SetupError> {
+    let (waiting, began) = (Waiting::new(name), Instant::now());
+    let mut heard = began;
+    loop {
+        let doing = match ask(host, name, Question::Progress(None)) {
+            Ok(Answer::Progress(Phase::Ended(failure))) => return Ok(failure),
+            Ok(answer) => {
+                heard = Instant::now();
+                if answer == Answer::Progress(Phase::Leaving) { "leave the cluster" } else { "come back" }
+            }
+            Err(_) => "come back",
+        };
+        if heard.elapsed() > SILENCE_TIMEOUT || began.elapsed() > CHANGE_TIMEOUT {
+            return Err(SetupError::unreachable(
+                format!("{name} did not {doing} in time"),
+                "Look at `journalctl -u hafen-site` on its console",
+            ));
+        }
+        waiting.is_for(format!("{name} to {doing}"));
+        thread::sleep(LOOK_INTERVAL);
+    }
+}
+
+/// Waits for the hosts that an earlier apply has left in the middle of a change.
+pub fn await_changes(host: &Host, tell: &mut dyn FnMut(&str)) -> Result<(), SetupError> {
+    for (name, answer) in ask_all(host, &Question::Progress(None))? {
+        if answer.map_or_else(
+            |_| worker::is_leaver(host, &name),
+            |answer| !matches!(answer, Answer::Progress(Phase::Ended(_))),
+        ) {
+            tell(&format!("{name} is changing its network. Waiting for it."));
+            if let Some(failure) = await_change(host, &name)? {
+                tell(&format!("{name} has its old network again: {failure}."));
+            }
+            running::until_member(host)?;
+        }
+    }
+    Ok(())
+}
+
+/// An apply of a site.
+pub struct Apply<'a> {
+    /// This host.
+    pub host: &'a Host,
+    /// What the hosts are to have.
+    pub site: &'a Site,
+    /// The LUNs whose content may be destroyed.
+    pub erase: &'a [String],
+    /// Whether what was written by hand may be lost.
+    pub overwrite: bool,
+    /// Who applies it, for the history.
+    pub origin: String,
+}
+
+impl Apply<'_> {
+    /// Asks all hosts, and compares.
+    pub fn plan(&self) -> Result<Plan, SetupError> {
+        let hosts = Survey::take(self.host, Some(self.site))?.complete()?;
+        Ok(hafen_site::plan(self.site, &hosts, &cluster(self.host)?.cib(false).map_err(refused)?, self.erase))
+    }
+
+    /// Refuses a plan with errors, or one that overwrites without permission.
+    pub fn admit(&self, plan: &Plan) -> Result<(), SetupError> {
+        if plan.findings.has_errors() {
+            return Err(SetupError::input(plan.findings.to_string(), ""));
+        }
+        let mut files =
+            plan.works.iter().flat_map(|(_, host, work)| work.files().map(move |file| (host, file)));
+        match files.find(|(_, file)| file.overwrites && !self.overwrite) {
+            Some((host, file)) => Err(SetupError::input(
+                format!("on {host}, {} has lines that were written by hand", file.path),
+                "Add them to the site file, or drop them with --overwrite",
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// Carries a plan out, and makes the site the cluster's.
+    pub fn run(&self, mut plan: Plan, tell: &mut dyn FnMut(&str)) -> Result<(), SetupError> {
+        for stage in Stage::ALL {
+            self.admit(&plan)?;
+            let works: Vec<_> = plan.works.iter().filter(|(of, ..)| *of == stage).collect();
+            for (_, name, work) in works.iter().filter(|(.., work)| !work.steps.is_empty()) {
+                tell(&format!("{name}: {}", stage.name()));
+                self.order(name, stage, work, &plan)?;
+            }
+            if !works.is_empty() {
+                plan = self.plan_after(stage)?;
+            }
+        }
+        self.admit(&plan)?;
+        if !plan.groups.is_empty() {
+            self.configure(|cib| pools::add_locks(self.site, cib).map(drop))?;
+            self.await_resources()?;
+            // Whatever was on a LUN a moment ago counts.
+            plan = self.plan()?;
+            self.admit(&plan)?;
+        }
+        for group in &plan.groups {
+            tell(&format!("{}: {}", self.host.name, group.words));
+            steps::all(self.host, &group.work.steps)?;
+        }
+        self.configure(|cib| pools::configure(self.site, cib).map(|()| self.site.store(cib)))?;
+        self.await_resources()
+    }
+
+    fn order(&self, name: &str, stage: Stage, work: &Work, plan: &Plan) -> Result<(), SetupError> {
+        let order = Order {
+            site: self.site.text.clone(),
+            stage,
+            secrets: plan.secrets.clone(),
+            digest: work.digest(),
+        };
+        if !work.restarts.is_empty() {
+            self.must_be_whole()?;
+        }
+        let here = |error: SetupError| {
+            if name == self.host.name { SetupError::state(format!("{name}: {error}"), "") } else { error }
+        };
+        ask(self.host, name, Question::Work(order)).map_err(here)?;
+        match if work.restarts.is_empty() { None } else { await_change(self.host, name)? } {
+            Some(failure) => Err(SetupError::state(
+                format!("{name} has its old network again: {failure}"),
+                "Correct the site file or the switch, then run `hafen site apply` again. The hosts after it were not changed",
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// The plan once the hosts show what a stage did.
+    fn plan_after(&self, stage: Stage) -> Result<Plan, SetupError> {
+        let end = Instant::now() + APPEAR_TIMEOUT;
+        loop {
+            let plan = self.plan()?;
+            let left = plan.works.iter().find(|(of, ..)| *of <= stage);
+            match left {
+                _ if (left.is_some() || plan.findings.has_errors()) && Instant::now() < end => {
+                    thread::sleep(LOOK_INTERVAL)
+                }
+                _ if plan.findings.has_errors() => {
+                    return Err(SetupError::input(
+                        format!(
+                            "{}.\nThe stage {} is done, and nothing after it was changed",
+                            plan.findings,
+                            stage.name()
+                        ),
+                        "",
+                    ));
+                }
+                Some((_, host, work)) => {
+                    return Err(SetupError::state(
+                        format!("on {host}, still: {}", work.reasons.join("; ")),
+                        "See `hafen site plan`",
+                    ));
+                }
+                None => return Ok(plan),
+            }
+        }
+    }
+
+    fn configure(&self, change: impl Fn(&mut Cib) -> Result<(), String>) -> Result<(), SetupError> {
+        cluster(self.host)?
+            .by(&self.origin)
+            .change_unasked(|cib| change(cib).map_err(Failure::Machine))
+            .map_err(refused)
+    }
+
+    /// The status, once the cluster has nothing left to do.
+    fn settled(&self) -> Result<StatusReport, SetupError> {
+        let (_waiting, end) = (Waiting::new("the cluster to settle"), Instant::now() + CHANGE_TIMEOUT);
+        let away = Instant::now() + DAEMON_TIMEOUT;
+        loop {
+            match running::status(self.host) {
+                Some(status)
+                    if status.waiting_for.is_none()
+                        && (status.hosts.iter().all(|one| one.is_member()) || Instant::now() > away) =>
+                {
+                    return Ok(status);
+                }
+                status
+                    if Instant::now()
+                        > if status.as_ref().is_some_and(|one| one.transition.is_some() || one.quorate) {
+                            end
+                        } else {
+                            away
+                        } =>
+                {
+                    let what = status
+                        .and_then(|status| status.waiting_for)
+                        .unwrap_or_else(|| "this host's daemon".to_owned());
+                    return Err(SetupError::state(
+                        format!("the cluster waits for {what}"),
+                        "See `hafen status`",
+                    ));
+                }
+                _ => thread::sleep(LOOK_INTERVAL / 2),
+            }
+        }
+    }
+
+    /// A host may only leave a cluster that has all others, and that moves its VMs.
+    fn must_be_whole(&self) -> Result<(), SetupError> {
+        let is_off = cluster(self.host)?.cib(false).map_err(refused)?.property_boolean("maintenance-mode");
+        if is_off {
+            return Err(SetupError::state(
+                "in maintenance mode, no VM would leave a host whose network restarts",
+                "End it first",
+            ));
+        }
+        match self.settled()?.hosts.iter().find(|one| !["online", "standby"].contains(&one.state.as_str())) {
+            Some(one) => Err(SetupError::state(
+                format!("{} is {}", one.name, one.state),
+                "All hosts must be online or in standby while networks change",
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// Refuses where a pool or a lock manager has failed.
+    fn await_resources(&self) -> Result<(), SetupError> {
+        let is_ours = |id: &str| {
+            id.starts_with("pool-") || ["dlm", "lvmlockd"].contains(&id.split(':').next().unwrap_or(id))
+        };
+        if self.site.pools.is_empty() {
+            return Ok(());
+        }
+        match self
+            .settled()?
+            .failed_operations
+            .iter()
+            .find(|one| is_ours(&one.resource) && one.task == "start")
+        {
+            Some(one) => Err(SetupError::state(
+                format!("{} does not start on {}: {}", one.resource, one.host, one.reason),
+                format!(
+                    "Correct that, then run `hafen crm resource cleanup {}` and `hafen site apply`",
+                    one.resource
+                ),
+            )),
+            None => Ok(()),
+        }
+    }
+}

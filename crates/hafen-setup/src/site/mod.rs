@@ -1,0 +1,214 @@
+//! The site file on real hosts: asking them what they have, and having them change it.
+//!
+//! No command travels between hosts. Each host plans its own work from the site file again, and does it only if that is what was shown.
+
+mod apply;
+mod disks;
+mod gather;
+mod space;
+mod steps;
+pub mod volumes;
+pub mod worker;
+
+use std::collections::BTreeMap;
+use std::thread;
+use std::time::Duration;
+
+use hafen_cib::Cib;
+use hafen_site::{Facts, Findings, Secrets, Site, Stage};
+use serde::{Deserialize, Serialize};
+
+pub use apply::{Apply, await_changes, cluster};
+pub use gather::glance;
+pub use space::space;
+
+use crate::request::{PeerReply, PeerRequest};
+use crate::services::in_time;
+use crate::{Host, SetupError};
+
+/// How long a host may take to tell its facts.
+const FACTS_TIMEOUT: Duration = Duration::from_secs(110);
+/// How long it may take for any other answer. A log-in to a portal takes up to two minutes to fail.
+const WORK_TIMEOUT: Duration = Duration::from_secs(900);
+
+/// What one host asks another about the site.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Question {
+    /// Tell your facts: those that matter to this site file, or all.
+    Facts(Option<String>),
+    /// Do your work of a stage, or begin it if it restarts the network.
+    Work(Order),
+    /// How far is your last change of the network? A host that is named is about to begin one.
+    Progress(Option<String>),
+    /// Activate these volumes of a resource beside its source.
+    Share(String, Vec<String>),
+    /// Deactivate the volumes of a resource, unless they are open.
+    Release(String),
+}
+
+/// One host's part in a stage.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Order {
+    site: String,
+    stage: Stage,
+    secrets: Secrets,
+    /// Of the work that was shown.
+    digest: String,
+}
+
+impl std::fmt::Debug for Order {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_struct("Order").field("stage", &self.stage).finish_non_exhaustive()
+    }
+}
+
+/// The answer to a [`Question`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Answer {
+    /// To `Facts`.
+    Facts(Box<Facts>),
+    /// To `Progress`.
+    Progress(worker::Phase),
+    /// To all others.
+    Done,
+}
+
+fn understood(text: &str) -> Result<Site, SetupError> {
+    Site::read(text.as_bytes()).map_err(|findings| {
+        SetupError::input(findings.to_string(), "Use the same version of hafen on all hosts")
+    })
+}
+
+/// Answers for this host.
+pub(crate) fn answer(host: &Host, question: Question) -> Result<Answer, SetupError> {
+    match question {
+        Question::Facts(text) => {
+            let (host, site) = (host.clone(), text.as_deref().map(understood).transpose()?);
+            let limit = FACTS_TIMEOUT - Duration::from_secs(10);
+            in_time("looking at the host", limit, move || gather::all(&host, site.as_ref()))
+                .map(Box::new)
+                .map(Answer::Facts)
+        }
+        Question::Work(order) => carry_out(host, &order).map(|()| Answer::Done),
+        Question::Progress(leaver) => {
+            leaver.iter().try_for_each(|name| worker::note_leaver(host, name))?;
+            worker::progress(host).map(Answer::Progress)
+        }
+        Question::Share(resource, all) => {
+            volumes::activate(&resource, &all, volumes::Lock::Shared).map(|()| Answer::Done)
+        }
+        Question::Release(resource) => volumes::release(&resource, &[]).map(|()| Answer::Done),
+    }
+}
+
+fn carry_out(host: &Host, order: &Order) -> Result<(), SetupError> {
+    let _lock = host.lock()?;
+    let site = understood(&order.site)?;
+    let works =
+        hafen_site::work(&site, &gather::all(host, Some(&site))?, &order.secrets, &mut Findings::default());
+    let work =
+        works.into_iter().nth(order.stage as usize).filter(|work| work.digest() == order.digest).ok_or_else(
+            || SetupError::conflict("it has changed since the plan was made", "Run `hafen site apply` again"),
+        )?;
+    if work.restarts.is_empty() {
+        steps::all_or_nothing(host, &work)
+    } else {
+        worker::begin(host, &site, work)
+    }
+}
+
+/// Asks a host, which may be this one.
+fn ask(host: &Host, name: &str, question: Question) -> Result<Answer, SetupError> {
+    if name == host.name {
+        return answer(host, question);
+    }
+    let timeout = match question {
+        Question::Work(_) => WORK_TIMEOUT,
+        Question::Progress(_) => Duration::from_secs(10),
+        _ => FACTS_TIMEOUT,
+    };
+    let node = host
+        .corosync_conf()?
+        .node(name)
+        .ok_or_else(|| SetupError::input(format!("{name} is not in the cluster"), ""))?;
+    match host.connect(&host.credentials()?, &node)?.ask(&PeerRequest::Site { question }, timeout) {
+        Ok(PeerReply::Site { answer }) => Ok(answer),
+        Err(error) if !error.to_string().contains("is not understood") => Err(error),
+        _ => {
+            Err(SetupError::state(format!("{name} runs a release of Hafen without site files"), "Upgrade it"))
+        }
+    }
+}
+
+/// Asks all hosts at the same time. This one's answer comes first.
+fn ask_all(
+    host: &Host,
+    question: &Question,
+) -> Result<Vec<(String, Result<Answer, SetupError>)>, SetupError> {
+    let others = host.others(&host.corosync_conf()?).into_iter().map(|node| node.name);
+    let names: Vec<String> = [host.name.clone()].into_iter().chain(others).collect();
+    let answers: Vec<_> = thread::scope(|scope| {
+        let threads: Vec<_> =
+            names.iter().map(|name| scope.spawn(|| ask(host, name, question.clone()))).collect();
+        threads
+            .into_iter()
+            .map(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+            .collect()
+    });
+    Ok(names.into_iter().zip(answers).collect())
+}
+
+/// What the hosts have.
+#[derive(Debug, Default)]
+pub struct Survey {
+    /// Those that answered, this one first.
+    pub hosts: Vec<Facts>,
+    /// Why the others did not.
+    pub silent: BTreeMap<String, SetupError>,
+}
+
+impl Survey {
+    /// Asks all hosts for what matters to a site, or for everything.
+    pub fn take(host: &Host, site: Option<&Site>) -> Result<Self, SetupError> {
+        let _waiting = hafen_client::Waiting::new("the hosts to tell their networks and storage");
+        let mut survey = Self::default();
+        for (name, answer) in ask_all(host, &Question::Facts(site.map(|site| site.text.clone())))? {
+            match answer {
+                Ok(Answer::Facts(facts)) => survey.hosts.push(*facts),
+                Ok(_) => {}
+                Err(error) if name == host.name => return Err(error),
+                Err(error) => drop(survey.silent.insert(name, error)),
+            }
+        }
+        Ok(survey)
+    }
+
+    /// The facts, if all hosts have answered.
+    pub fn complete(mut self) -> Result<Vec<Facts>, SetupError> {
+        self.silent.pop_first().map_or(Ok(self.hosts), |(_, error)| Err(error))
+    }
+}
+
+/// How the hosts differ from a site, and what would not survive a failure.
+pub fn check(host: &Host, site: &Site, cib: &Cib) -> Result<Findings, SetupError> {
+    let survey = Survey::take(host, Some(site))?;
+    let mut findings = hafen_site::check(site, &survey.hosts, cib);
+    for (name, error) in &survey.silent {
+        findings.warning(0, name, "it was not checked", error.to_string());
+    }
+    for (name, pool) in &site.pools {
+        match space(pool) {
+            Ok(space) => space
+                .warning(name, pool)
+                .into_iter()
+                .for_each(|(what, fix)| findings.warning(0, "", what, fix)),
+            Err(why) => {
+                findings.warning(0, &host.name, format!("the pool {name} {why}"), "See `hafen status`")
+            }
+        }
+    }
+    findings.0.sort_by_key(|one| !one.is_error);
+    Ok(findings)
+}

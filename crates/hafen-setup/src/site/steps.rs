@@ -1,0 +1,72 @@
+//! Carrying steps out on this host.
+
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::time::Duration;
+
+use hafen_site::{FileChange, Run, Step, Work};
+
+use crate::{Host, SetupError, clock, disk, services};
+
+const TIMEOUT: Duration = Duration::from_secs(150);
+
+/// What is replaced is kept below `replaced`.
+fn write(host: &Host, change: &FileChange) -> Result<(), SetupError> {
+    // A link stays a link.
+    let path = std::fs::canonicalize(&change.path)
+        .ok()
+        .filter(|_| change.after.is_some())
+        .unwrap_or_else(|| change.path.clone().into());
+    if let Some(old) = disk::read_optional(&path)? {
+        let name = format!("{}.{}", change.path.trim_start_matches('/').replace('/', "_"), clock::wall_ms());
+        // A full disk must not keep the old network from coming back.
+        let kept = disk::write_whole(&host.paths.replaced_dir().join(name), &old, 0o600);
+        kept.or_else(|error| if change.overwrites { Err(error) } else { Ok(()) })?;
+    }
+    let mode = if change.is_secret {
+        0o600
+    } else {
+        path.metadata().map_or(0o644, |file| file.permissions().mode() & 0o777)
+    };
+    match &change.after {
+        Some(text) => disk::write_whole(&path, text.as_bytes(), mode),
+        None => disk::remove(&path),
+    }
+}
+
+fn run(run: &Run) -> Result<(), SetupError> {
+    let words: Vec<&str> = run.words.iter().map(String::as_str).collect();
+    match services::output(Path::new(words[0]), &words[1..], TIMEOUT) {
+        Err(_) if run.may_fail => Ok(()),
+        // The error has the command line in it.
+        Err(_) if run.is_secret => Err(SetupError::state(format!("{run} failed"), "")),
+        outcome => outcome.map(drop),
+    }
+}
+
+fn one(host: &Host, step: &Step) -> Result<(), SetupError> {
+    match step {
+        Step::File(change) => write(host, change),
+        Step::Run(command) => run(command),
+    }
+}
+
+/// Stops at the first failure.
+pub(super) fn all(host: &Host, steps: &[Step]) -> Result<(), SetupError> {
+    steps.iter().try_for_each(|step| one(host, step))
+}
+
+/// Goes on after a failure, and returns the first.
+pub(super) fn undo<'a>(host: &Host, steps: impl IntoIterator<Item = &'a Step>) -> Result<(), SetupError> {
+    steps.into_iter().map(|step| one(host, step)).fold(Ok(()), Result::and)
+}
+
+pub(super) fn all_or_nothing(host: &Host, work: &Work) -> Result<(), SetupError> {
+    all(host, &work.steps).map_err(|error| {
+        let mend = undo(host, &work.undo).map_or_else(
+            |again| format!("Taking the change back failed too: {again}"),
+            |()| "The change was taken back".to_owned(),
+        );
+        SetupError::state(error.to_string(), mend)
+    })
+}

@@ -1,0 +1,109 @@
+//! The volumes of `lvm` pools. A volume is active only where its VM is, and lvmlockd refuses all other hosts.
+//!
+//! A migration makes the lock a shared one, and has the target activate the volume, too. Afterwards it is exclusive again.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use super::gather::text;
+use super::{Question, ask};
+use crate::{Host, Paths, SetupError, disk, services};
+
+/// Has a file for each volume group whose pool is started on this host.
+pub const POOLS_DIR: &str = "/run/hafen/pools";
+/// Has a file for each resource, with the volumes that were activated for it.
+const NOTES_DIR: &str = "/run/hafen/volumes";
+const TIMEOUT: Duration = Duration::from_secs(40);
+
+/// Who else may activate a volume.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Lock {
+    /// Nobody.
+    Exclusive,
+    /// Those that ask for a shared lock, too.
+    Shared,
+}
+
+/// Whether a name is one that LVM takes.
+pub fn is_name(name: &str) -> bool {
+    !name.is_empty()
+        && !name.starts_with(['-', '.'])
+        && name.chars().all(|sign| sign.is_ascii_alphanumeric() || "+-_.".contains(sign))
+}
+
+/// Whether a volume group is a pool that is started on this host.
+pub fn is_pool(group: &str) -> bool {
+    is_name(group) && Path::new(POOLS_DIR).join(group).exists()
+}
+
+/// `GROUP/VOLUME`, if a path is a volume of a pool.
+pub fn named(path: &str) -> Option<String> {
+    let plain = match path.strip_prefix("/dev/mapper/") {
+        Some(mapped) => mapped.split("--").map(|part| part.replace('-', "/")).collect::<Vec<_>>().join("-"),
+        None => path.strip_prefix("/dev/")?.to_owned(),
+    };
+    plain.split_once('/').is_some_and(|(group, volume)| is_pool(group) && is_name(volume)).then_some(plain)
+}
+
+/// Runs a command of LVM, and returns what it prints.
+pub fn lvm(words: &[&str]) -> Result<String, SetupError> {
+    services::output(Path::new("lvm"), words, TIMEOUT)
+}
+
+fn change(option: &str, volumes: &[String]) -> Result<(), SetupError> {
+    lvm(&["lvchange", option].into_iter().chain(volumes.iter().map(String::as_str)).collect::<Vec<_>>())
+        .map(drop)
+}
+
+fn note(resource: &str) -> PathBuf {
+    Path::new(NOTES_DIR).join(resource.replace('/', ""))
+}
+
+/// These volumes, and those that were activated for a resource.
+pub fn with_noted(resource: &str, volumes: &[String]) -> Vec<String> {
+    let noted = text(note(resource));
+    let all: BTreeSet<&str> = noted.lines().chain(volumes.iter().map(String::as_str)).collect();
+    all.into_iter().map(str::to_owned).collect()
+}
+
+/// Activates volumes on this host, or changes their lock.
+pub fn activate(resource: &str, volumes: &[String], lock: Lock) -> Result<(), SetupError> {
+    if let Some(volume) = volumes.iter().find(|volume| named(&format!("/dev/{volume}")).is_none()) {
+        return Err(SetupError::state(format!("the pool of {volume} is not started"), "See `hafen status`"));
+    }
+    disk::write_whole(&note(resource), with_noted(resource, volumes).join("\n").as_bytes(), 0o600)?;
+    change(if lock == Lock::Shared { "-asy" } else { "-aey" }, volumes)
+}
+
+/// Deactivates these volumes and those of a resource. LVM refuses one that is open.
+pub fn release(resource: &str, volumes: &[String]) -> Result<(), SetupError> {
+    let mut active = with_noted(resource, volumes);
+    active.retain(|volume| Path::new("/dev").join(volume).exists());
+    if !active.is_empty() {
+        change("-an", &active)?;
+    }
+    disk::remove(&note(resource))
+}
+
+/// Makes this the only host with these volumes. Other hosts give up what a migration has left active and unused there.
+pub fn own(resource: &str, volumes: &[String]) -> Result<(), SetupError> {
+    activate(resource, volumes, Lock::Exclusive).or_else(|_| {
+        let host = Host::this(Paths::default())?;
+        std::thread::scope(|scope| {
+            for node in host.others(&host.corosync_conf()?) {
+                let host = &host;
+                scope.spawn(move || ask(host, &node.name, Question::Release(resource.to_owned())));
+            }
+            Ok::<_, SetupError>(())
+        })?;
+        activate(resource, volumes, Lock::Exclusive)
+    })
+}
+
+/// Makes volumes active on both ends of a migration.
+pub fn share(resource: &str, volumes: &[String], target: &str) -> Result<(), SetupError> {
+    activate(resource, volumes, Lock::Shared)?;
+    ask(&Host::this(Paths::default())?, target, Question::Share(resource.to_owned(), volumes.to_vec()))
+        .map(drop)
+}

@@ -1,0 +1,89 @@
+//! Changes of files, and the mark by which Hafen knows that somebody has edited one of its own.
+
+use md5::{Digest, Md5};
+
+use crate::facts::Files;
+
+const HEAD: &str = "# Written by `hafen site apply`. Change the site file instead of this one. Checksum: ";
+
+pub(crate) fn checksum(text: &str) -> String {
+    Md5::digest(text.as_bytes()).iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// The text of one of Hafen's own files.
+pub(crate) fn marked(body: &str) -> String {
+    format!("{HEAD}{}\n{body}", checksum(body))
+}
+
+fn is_untouched(text: &str) -> bool {
+    text.split_once('\n').is_some_and(|(_, body)| marked(body) == text)
+}
+
+/// A file that is written or removed.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct FileChange {
+    /// Its absolute path.
+    pub path: String,
+    /// What it holds now.
+    pub before: Option<String>,
+    /// What it is to hold.
+    pub after: Option<String>,
+    /// Only root may read it, and it is never shown.
+    pub is_secret: bool,
+    /// Something that was written by hand would be lost.
+    pub overwrites: bool,
+}
+
+impl FileChange {
+    /// Of a file of the administrator's; none if it stays as it is.
+    pub(crate) fn of(files: &Files, path: &str, after: Option<String>) -> Option<Self> {
+        let before = files.get(path).cloned();
+        (before != after).then(|| Self {
+            path: path.to_owned(),
+            before,
+            after,
+            is_secret: false,
+            overwrites: false,
+        })
+    }
+
+    /// The same of one of Hafen's own.
+    pub(crate) fn of_own(files: &Files, path: &str, body: Option<&str>) -> Option<Self> {
+        let overwrites = files.get(path).is_some_and(|text| !is_untouched(text));
+        Self::of(files, path, body.map(marked)).map(|change| Self { overwrites, ..change })
+    }
+
+    /// What takes it back.
+    pub(crate) fn reversed(&self) -> Self {
+        Self { before: self.after.clone(), after: self.before.clone(), overwrites: false, ..self.clone() }
+    }
+
+    /// As a unified diff, without the mark.
+    pub fn diff(&self) -> String {
+        if self.is_secret {
+            return String::new();
+        }
+        let [before, after] = [&self.before, &self.after].map(|text| {
+            let text = text.as_deref().unwrap_or_default();
+            text.split_once('\n').filter(|(head, _)| head.starts_with(HEAD)).map_or(text, |(_, body)| body)
+        });
+        similar::TextDiff::from_lines(before, after).unified_diff().context_radius(2).to_string()
+    }
+}
+
+/// Whether a name fits a pattern with `*` and `?`.
+pub(crate) fn fits(pattern: &str, name: &str) -> bool {
+    let name: Vec<char> = name.chars().collect();
+    // Whether the pattern so far fits the first so many letters.
+    let mut reached: Vec<bool> = (0..=name.len()).map(|length| length == 0).collect();
+    for sign in pattern.chars() {
+        let before = reached.clone();
+        for length in 0..=name.len() {
+            reached[length] = match sign {
+                '*' => before[length] || length > 0 && reached[length - 1],
+                _ => length > 0 && before[length - 1] && (sign == '?' || sign == name[length - 1]),
+            };
+        }
+    }
+    reached[name.len()]
+}

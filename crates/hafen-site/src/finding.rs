@@ -1,0 +1,77 @@
+//! What is wrong in a site file or on a host.
+
+use std::fmt;
+
+/// One thing that is wrong, with its fix.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
+pub struct Finding {
+    /// Whether it keeps the site from being applied, or from working.
+    pub is_error: bool,
+    /// The line of the site file.
+    pub line: Option<usize>,
+    /// The hosts that it holds on.
+    pub hosts: Vec<String>,
+    /// What is wrong, without a full stop.
+    pub what: String,
+    /// What to do, without a full stop.
+    pub fix: String,
+}
+
+impl Finding {
+    /// Where and what, without the fix.
+    pub fn text(&self) -> String {
+        let line = self.line.map(|line| format!("line {line}"));
+        let place: Vec<String> = line.into_iter().chain(self.hosts.clone()).collect();
+        if place.is_empty() { self.what.clone() } else { format!("{}: {}", place.join(", "), self.what) }
+    }
+}
+
+impl fmt::Display for Finding {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}. {}", self.text(), self.fix)
+    }
+}
+
+/// Findings, of which those that differ only in their host are one.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Findings(pub Vec<Finding>);
+
+impl Findings {
+    /// `line` 0 and an empty `host` stand for none.
+    pub fn error(&mut self, line: usize, host: &str, what: impl Into<String>, fix: impl Into<String>) {
+        self.add(true, line, host, what.into(), fix.into());
+    }
+
+    /// As [`Findings::error`].
+    pub fn warning(&mut self, line: usize, host: &str, what: impl Into<String>, fix: impl Into<String>) {
+        self.add(false, line, host, what.into(), fix.into());
+    }
+
+    fn add(&mut self, is_error: bool, line: usize, host: &str, what: String, fix: String) {
+        let line = Some(line).filter(|line| *line > 0);
+        let hosts = Vec::from_iter(Some(host.to_owned()).filter(|host| !host.is_empty()));
+        match self.0.iter_mut().find(|one| one.line == line && one.what == what && one.fix == fix) {
+            Some(same) if same.hosts.iter().any(|one| one == host) => {}
+            Some(same) => same.hosts.extend(hosts),
+            None => self.0.push(Finding { is_error, line, hosts, what, fix }),
+        }
+    }
+
+    /// Whether one of them is an error.
+    pub fn has_errors(&self) -> bool {
+        self.0.iter().any(|one| one.is_error)
+    }
+}
+
+impl fmt::Display for Findings {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let errors: Vec<String> = self.0.iter().filter(|one| one.is_error).map(Finding::to_string).collect();
+        formatter.write_str(&errors.join("\n"))
+    }
+}
+
+/// Names in a sentence.
+pub(crate) fn listed<T: fmt::Display>(names: impl IntoIterator<Item = T>) -> String {
+    let names: Vec<String> = names.into_iter().map(|name| name.to_string()).collect();
+    if names.is_empty() { "none".to_owned() } else { names.join(", ") }
+}

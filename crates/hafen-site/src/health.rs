@@ -1,0 +1,155 @@
+//! What goes wrong by itself: cables, paths and full pools. And what works, but would not survive a failure.
+
+use std::collections::BTreeMap;
+
+use hafen_cib::Cib;
+use serde::{Deserialize, Serialize};
+
+use crate::facts::Facts;
+use crate::finding::listed;
+use crate::{Findings, Kind, Pool, Site, multipath, plan};
+
+/// How large a pool is.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Space {
+    /// All of it.
+    pub size_mib: u64,
+    /// What is left for new disks.
+    pub free_mib: u64,
+}
+
+impl Space {
+    /// The attribute in which the coordinator tells the space of the pools, as JSON.
+    pub const ATTRIBUTE: &str = "#site-pools";
+
+    /// From the value of [`Space::ATTRIBUTE`].
+    pub fn all(value: &str) -> BTreeMap<String, Self> {
+        serde_json::from_str(value).unwrap_or_default()
+    }
+
+    /// How much of it is used.
+    pub fn used_percent(self) -> u64 {
+        (self.size_mib.saturating_sub(self.free_mib) * 100).checked_div(self.size_mib).unwrap_or(0)
+    }
+
+    /// A size to one decimal.
+    pub fn words(mib: u64) -> String {
+        match mib {
+            ..1024 => format!("{mib} MiB"),
+            1024..0x10_0000 => format!("{:.1} GiB", mib as f64 / 1024.0),
+            _ => format!("{:.1} TiB", mib as f64 / 1_048_576.0),
+        }
+    }
+
+    /// What to say if a pool is nearly full, and what to do.
+    pub fn warning(self, name: &str, pool: &Pool) -> Option<(String, String)> {
+        let fix = "Delete disks or enlarge it. `hafen storage list` shows what is in it".to_owned();
+        (self.used_percent() >= pool.warn_percent)
+            .then(|| (format!("the pool {name} is at least {} % full", pool.warn_percent), fix))
+    }
+}
+
+/// The cables and paths that a host lacks now, each with what to do. Of the facts, only links, sessions and disks count.
+pub fn troubles(site: &Site, facts: &Facts) -> Vec<(String, String)> {
+    let (mut all, host) = (Vec::new(), &facts.host);
+    let interfaces = site.hosts.get(host).into_iter().flatten();
+    for (name, _) in interfaces.clone().filter(|(_, one)| one.kind == Kind::Card) {
+        let master = interfaces
+            .clone()
+            .find(|(_, upper)| upper.ports().any(|port| port == name))
+            .map(|(upper, _)| upper);
+        let card = master.map_or_else(|| name.clone(), |master| format!("{name}, a port of {master},"));
+        match facts.links.get(name) {
+            Some(link) if link.is_up && master.is_none_or(|master| link.master.as_ref() == Some(master)) => {
+                all.extend((!link.has_carrier).then(|| {
+                    (format!("on {host}, {card} has no link"), "Check its cable and its switch".to_owned())
+                }));
+            }
+            _ => all
+                .push((format!("on {host}, {card} is not in use"), "`hafen site check` says why".to_owned())),
+        }
+    }
+    let lost: Vec<_> =
+        facts.sessions.iter().filter(|(.., works)| !works).map(|(_, portal, _)| portal).collect();
+    let fix = if lost.is_empty() {
+        "Check the SAN, then run `hafen site check`".to_owned()
+    } else {
+        format!("Check the way to {}", listed(&lost))
+    };
+    for (name, lun) in &site.luns {
+        let paths = multipath::found(site, name, facts).first().map_or(0, |(_, disk)| disk.live_paths());
+        let waits = if paths == 0 { ", so its I/O waits" } else { "" };
+        all.extend((paths < lun.paths).then(|| {
+            (format!("on {host}, the LUN {name} has {paths} of {} paths{waits}", lun.paths), fix.clone())
+        }));
+    }
+    all
+}
+
+/// All that is not as the site file says, and what would not survive a failure.
+pub fn check(site: &Site, hosts: &[Facts], cib: &Cib) -> Findings {
+    let plan = plan(site, hosts, cib, &[]);
+    let mut findings = plan.findings;
+    const APPLY: &str = "`hafen site plan` shows the change, and `hafen site apply` makes it";
+    for (_, host, work) in &plan.works {
+        work.reasons.iter().for_each(|reason| findings.error(0, host, reason, APPLY));
+    }
+    for group in &plan.groups {
+        findings.error(0, "", format!("the pool {} has no volume group", group.pool), APPLY);
+    }
+    if plan.cib != *cib {
+        findings.error(0, "", "the resources of the pools differ from the site file", APPLY);
+    }
+    let mut macs = BTreeMap::new();
+    for facts in hosts {
+        troubles(site, facts).into_iter().for_each(|(what, fix)| findings.warning(0, "", what, fix));
+        shared_ways(facts, &mut findings);
+        let links = site
+            .hosts
+            .get(&facts.host)
+            .into_iter()
+            .flatten()
+            .filter_map(|(name, _)| Some((name, facts.links.get(name)?)));
+        for (name, link) in links.filter(|(_, link)| link.has_carrier && !link.addresses.is_empty()) {
+            if let Some(other) = macs.insert(&link.mac, &facts.host).filter(|other| **other != facts.host) {
+                findings.error(
+                    0,
+                    &facts.host,
+                    format!("{name} has the same MAC address on {other}"),
+                    "Give each host its own /etc/machine-id, and reboot it",
+                );
+            }
+        }
+    }
+    for (name, _) in site.luns.iter().filter(|(_, lun)| lun.paths < 2) {
+        findings.warning(
+            site.line("lun", name, "paths"),
+            "",
+            format!("the LUN {name} has one path"),
+            "Add a portal in another network",
+        );
+    }
+    findings
+}
+
+/// Two links of the cluster that one failure would take.
+fn shared_ways(facts: &Facts, findings: &mut Findings) {
+    let used: Vec<&String> = facts.cluster.iter().filter_map(|address| facts.link_with(*address)).collect();
+    for (one, other) in
+        used.iter().enumerate().flat_map(|(at, one)| used[at + 1..].iter().map(move |other| (*one, *other)))
+    {
+        let what = match &Vec::from_iter(&facts.cards_of(one) & &facts.cards_of(other))[..] {
+            [] if facts.joined_links.contains(&(one.clone(), other.clone())) => {
+                "are on one switch, or on switches that are joined".to_owned()
+            }
+            [] => continue,
+            cards => format!("both use {}", listed(cards)),
+        };
+        findings.warning(
+            0,
+            &facts.host,
+            format!("the cluster's links on {one} and {other} {what}"),
+            "Give each link its own card and switch",
+        );
+    }
+}

@@ -1,0 +1,352 @@
+//! `/etc/network/interfaces`: reading it, and moving interfaces from there into Hafen's own file.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::path::Path;
+
+use crate::facts::Files;
+use crate::files::fits;
+use crate::interfaces::{Configured, MIIMON_MS, bond_mode, bottom_up, complete};
+use crate::{FileChange, Interface, Interfaces, Kind};
+
+/// The file that names all others.
+pub const MAIN: &str = "/etc/network/interfaces";
+/// Hafen's own.
+pub const OWN: &str = "/etc/network/interfaces.d/hafen";
+const EXTRA: &str = "ifupdown";
+const TAKEN: &str = "#hafen# ";
+
+/// A line with those that continue it.
+struct Line {
+    /// Which lines of the file.
+    at: std::ops::Range<usize>,
+    words: Vec<String>,
+    text: String,
+    /// The interface whose stanza it is in.
+    of: Option<String>,
+}
+
+fn is_auto(word: &str) -> bool {
+    word == "auto" || word.starts_with("allow-")
+}
+
+/// `eth0:1` is a further address of `eth0`.
+fn base(name: &str) -> &str {
+    name.split(':').next().unwrap_or(name)
+}
+
+fn lines(text: &str) -> Vec<Line> {
+    let (mut all, mut of, mut open) = (Vec::new(), None, None::<(usize, String)>);
+    for (number, line) in text.lines().enumerate() {
+        let (first, mut text) = open.take().unwrap_or((number, String::new()));
+        if text.is_empty() && line.trim_start().starts_with('#') {
+            continue;
+        }
+        text += line.trim();
+        if let Some(begun) = text.strip_suffix('\\') {
+            open = Some((first, begun.to_owned()));
+            continue;
+        }
+        let words: Vec<String> = text.split_whitespace().map(str::to_owned).collect();
+        match words.first().map(String::as_str) {
+            None => continue,
+            Some("iface") => of = words.get(1).map(|name| base(name).to_owned()),
+            Some("mapping" | "source" | "source-directory" | "rename" | "no-auto-down" | "no-scripts") => {
+                of = None
+            }
+            Some(word) if is_auto(word) => of = None,
+            _ => {}
+        }
+        all.push(Line { at: first..number + 1, words, text, of: of.clone() });
+    }
+    all
+}
+
+/// The patterns of the files that one file includes.
+pub fn sources(path: &str, text: &str) -> Vec<String> {
+    let folder = Path::new(path).parent().unwrap_or(Path::new("/"));
+    let patterns = lines(text).into_iter().flat_map(|line| {
+        let all = match line.words[0].as_str() {
+            "source" => line.words[1..].to_vec(),
+            // Only names without a dot count there.
+            "source-directory" => {
+                line.words[1..].iter().map(|folder| format!("{}/", folder.trim_end_matches('/'))).collect()
+            }
+            _ => Vec::new(),
+        };
+        all.into_iter().map(|pattern| folder.join(pattern).display().to_string())
+    });
+    patterns.collect()
+}
+
+/// Whether one of [`sources`] means a file.
+pub fn includes(pattern: &str, path: &str) -> bool {
+    let ((folder, wanted), (own, name)) =
+        (pattern.rsplit_once('/').unwrap_or_default(), path.rsplit_once('/').unwrap_or_default());
+    folder == own
+        && if wanted.is_empty() {
+            crate::table::is_word(name, "-_")
+        } else {
+            !name.starts_with('.') && fits(wanted, name)
+        }
+}
+
+/// The files that ifupdown reads.
+fn in_use(files: &Files) -> Vec<&String> {
+    let mut found: Vec<&String> = files.keys().filter(|path| *path == MAIN).collect();
+    let mut next = 0;
+    while let Some(path) = found.get(next).copied() {
+        for pattern in sources(path, &files[path]) {
+            let new: Vec<&String> =
+                files.keys().filter(|path| includes(&pattern, path) && !found.contains(path)).collect();
+            found.extend(new);
+        }
+        next += 1;
+    }
+    found
+}
+
+/// What the files say.
+pub fn read(files: &Files) -> Configured {
+    let mut found = Configured::default();
+    let (mut stanzas, mut at_boot) = (BTreeMap::<String, Vec<Line>>::new(), BTreeMap::new());
+    for path in in_use(files) {
+        for line in lines(&files[path]) {
+            if ["auto", "allow-auto", "allow-hotplug"].contains(&line.words[0].as_str()) {
+                for name in &line.words[1..] {
+                    *at_boot.entry(name.clone()).or_insert(false) |= line.words[0] != "allow-hotplug";
+                }
+            } else if let Some(name) = line.of.clone().filter(|name| name != "lo") {
+                found.own.extend((path == OWN).then(|| name.clone()));
+                stanzas.entry(name).or_default().push(line);
+            }
+        }
+    }
+    let mut masters = Vec::new();
+    for (name, lines) in &stanzas {
+        let read = Stanzas::read(name, lines);
+        if matches!(read.one.kind, Kind::Bond(_)) && !read.watches {
+            found.blind.insert(name.clone());
+        }
+        masters.extend(read.master.map(|master| (master, name)));
+        found.interfaces.insert(name.clone(), read.one);
+    }
+    for (master, port) in &masters {
+        let Some(bond) = found.interfaces.get_mut(master) else { continue };
+        bond.below.insert((*port).clone());
+        // A port brings its bond up.
+        if at_boot.contains_key(*port) {
+            at_boot.insert(master.clone(), true);
+        }
+    }
+    for (name, one) in &found.interfaces {
+        let is_port = found.interfaces.values().any(|upper| upper.below.contains(name));
+        let comes_up = match one.kind {
+            Kind::Card => at_boot.contains_key(name) || is_port,
+            _ => at_boot.get(name) == Some(&true),
+        };
+        found.not_at_boot.extend((!comes_up).then(|| name.clone()));
+    }
+    found.named = stanzas.into_keys().collect();
+    // bridge-utils makes the VLAN that a port is named after.
+    let ports: Vec<String> = found.interfaces.values().flat_map(|one| one.below.clone()).collect();
+    for port in ports {
+        found.interfaces.entry(port.clone()).or_insert_with(|| Stanzas::read(&port, &[]).one);
+    }
+    complete(&mut found.interfaces);
+    found
+}
+
+/// All stanzas of one interface.
+#[derive(Default)]
+struct Stanzas {
+    one: Interface,
+    master: Option<String>,
+    watches: bool,
+}
+
+impl Stanzas {
+    fn read(name: &str, lines: &[Line]) -> Self {
+        let (mut found, mut unusual) = (Self::default(), Vec::new());
+        if let Some((on, Ok(id))) = name.rsplit_once('.').map(|(on, id)| (on, id.parse())) {
+            (found.one.kind, found.one.below) = (Kind::Vlan(id), [on.to_owned()].into());
+        }
+        for stanza in lines.chunk_by(|_, next| next.words[0] != "iface") {
+            match stanza[0].words.iter().skip(2).map(String::as_str).collect::<Vec<_>>()[..] {
+                [] | ["inet" | "inet6", "static" | "manual"] => {}
+                ["inet", "dhcp"] => found.one.dhcp = true,
+                _ => {
+                    unusual.extend(stanza.iter().map(|line| line.text.clone()));
+                    continue;
+                }
+            }
+            let netmask =
+                stanza.iter().find(|line| line.words[0] == "netmask").and_then(|line| line.words.get(1));
+            for line in &stanza[1..] {
+                let values: Vec<&str> = line.words[1..].iter().map(String::as_str).collect();
+                if found.option(name, &line.words[0].replace('_', "-"), &values, netmask).is_none() {
+                    found.one.pass_on(EXTRA, line.text.clone());
+                }
+            }
+        }
+        unusual.into_iter().for_each(|line| found.one.pass_on(EXTRA, line));
+        found
+    }
+
+    /// None if the line is to be passed on.
+    fn option(&mut self, name: &str, key: &str, values: &[&str], netmask: Option<&String>) -> Option<()> {
+        let one = &mut self.one;
+        let ports = values.iter().filter(|port| **port != "none").map(|port| (*port).to_owned());
+        if (key.starts_with("bond-") && key != "bond-master" && key != "bond-primary" || key == "slaves")
+            && one.kind == Kind::Card
+            && self.master.is_none()
+        {
+            one.kind = Kind::Bond("balance-rr".to_owned());
+        } else if key.starts_with("bridge-") && one.kind == Kind::Card {
+            one.kind = Kind::Bridge { stp: false };
+        }
+        match (key, values) {
+            ("address", [address]) => {
+                let full = if address.contains('/') {
+                    (*address).to_owned()
+                } else {
+                    format!("{address}/{}", netmask?)
+                };
+                one.addresses.insert(full.parse().ok()?);
+            }
+            ("gateway", [gateway]) => drop(one.gateways.insert(gateway.parse().ok()?)),
+            ("mtu", [mtu]) => one.mtu = Some(mtu.parse().ok()?),
+            ("bond-slaves" | "slaves" | "bridge-ports", _)
+                if !values.contains(&"all") && !values.contains(&"regex") =>
+            {
+                one.below.extend(ports)
+            }
+            ("bond-master", [master]) => (self.master, one.kind) = (Some((*master).to_owned()), Kind::Card),
+            // Old guides repeat the bond's options at its ports.
+            _ if self.master.is_some() && key.starts_with("bond-") => {}
+            ("bond-mode", [mode]) => one.kind = Kind::Bond(bond_mode(mode)?.to_owned()),
+            ("bond-miimon" | "bond-arp-interval", [interval]) => {
+                self.watches |= *interval != "0";
+                (*interval == "0" || (key, *interval) == ("bond-miimon", MIIMON_MS)).then_some(())?;
+            }
+            ("bridge-stp", [state]) => {
+                one.kind = Kind::Bridge { stp: hafen_cib::values::parse_boolean(state)? }
+            }
+            ("vlan-raw-device", [on]) => {
+                let id = name.rsplit(|sign: char| !sign.is_ascii_digit()).next()?.parse().ok()?;
+                (one.kind, one.below) = (Kind::Vlan(id), [(*on).to_owned()].into());
+            }
+            ("pre-up", ["ip", "link", "add", "link", on, "name", own, "type", "vlan", "id", id])
+                if *own == name =>
+            {
+                (one.kind, one.below) = (Kind::Vlan(id.parse().ok()?), [(*on).to_owned()].into());
+            }
+            ("post-down", ["ip", "link", "delete", own]) if *own == name => {}
+            ("netmask" | "network" | "broadcast", _)
+            | ("bridge-fd" | "bridge-maxwait" | "dad-attempts", ["0"]) => {}
+            _ => return None,
+        }
+        Some(())
+    }
+}
+
+fn stanzas(name: &str, one: &Interface) -> String {
+    let extra = one.lines(EXTRA);
+    let (passed, further) =
+        extra.split_at(extra.iter().position(|line| line.starts_with("iface ")).unwrap_or(extra.len()));
+    let below =
+        if one.below.is_empty() { "none".to_owned() } else { Vec::from_iter(one.below.clone()).join(" ") };
+    let mut options = match &one.kind {
+        Kind::Bond(mode) => {
+            let watches = passed
+                .iter()
+                .any(|line| line.contains("miimon") || line.replace('_', "-").contains("arp-interval"));
+            let miimon = (!watches).then(|| format!("bond-miimon {MIIMON_MS}"));
+            [format!("bond-slaves {below}"), format!("bond-mode {mode}")].into_iter().chain(miimon).collect()
+        }
+        Kind::Bridge { stp: true } => vec![format!("bridge_ports {below}"), "bridge_stp on".to_owned()],
+        Kind::Bridge { .. } => vec![
+            format!("bridge_ports {below}"),
+            "bridge_stp off".to_owned(),
+            "bridge_fd 0".to_owned(),
+            "bridge_maxwait 0".to_owned(),
+        ],
+        Kind::Vlan(id) if name != format!("{below}.{id}") => {
+            vec![
+                format!("pre-up ip link add link {below} name {name} type vlan id {id}"),
+                format!("post-down ip link delete {name}"),
+            ]
+        }
+        _ => Vec::new(),
+    };
+    options.extend(one.mtu.map(|mtu| format!("mtu {mtu}")));
+    options.extend_from_slice(passed);
+    let mut gateways = one.gateways.clone();
+    let mut methods: Vec<(&str, Vec<String>)> = Vec::from_iter(one.dhcp.then(|| ("inet dhcp", Vec::new())));
+    for cidr in &one.addresses {
+        let is_near =
+            |gateway: &&IpAddr| cidr.contains(**gateway) || gateway.is_ipv6() && cidr.address.is_ipv6();
+        let gateway = one.gateways.iter().find(is_near).and_then(|gateway| gateways.take(gateway));
+        let mut lines = vec![format!("address {cidr}")];
+        lines.extend(gateway.map(|gateway| format!("gateway {gateway}")));
+        lines.extend(cidr.address.is_ipv6().then(|| "dad-attempts 0".to_owned()));
+        methods.push((if cidr.address.is_ipv4() { "inet static" } else { "inet6 static" }, lines));
+    }
+    if methods.is_empty() {
+        methods.push(("inet manual", Vec::new()));
+    }
+    methods[0].1.extend(options);
+    let mut text = format!("\nauto {name}\n");
+    for (method, lines) in methods {
+        text += &format!("iface {name} {method}\n");
+        text.extend(lines.iter().map(|line| format!("    {line}\n")));
+    }
+    text.extend(
+        further
+            .iter()
+            .map(|line| format!("{}{line}\n", if line.starts_with("iface ") { "" } else { "    " })),
+    );
+    text
+}
+
+/// A file in which these interfaces are comments.
+fn without(text: &str, names: &BTreeSet<String>) -> String {
+    let mut out: Vec<String> = text.split_inclusive('\n').map(str::to_owned).collect();
+    for line in lines(text) {
+        let (gone, kept): (Vec<&str>, Vec<&str>) =
+            line.words[1..].iter().map(String::as_str).partition(|name| names.contains(base(name)));
+        let is_listed = is_auto(&line.words[0]) && !gone.is_empty();
+        if is_listed || line.of.as_ref().is_some_and(|name| names.contains(name)) {
+            out[line.at.clone()].iter_mut().for_each(|one| one.insert_str(0, TAKEN));
+        }
+        if is_listed && !kept.is_empty() {
+            out[line.at.start].insert_str(0, &format!("{} {}\n", line.words[0], kept.join(" ")));
+        }
+    }
+    out.concat()
+}
+
+/// What writes `wanted` to Hafen's file, and takes `taken` out of all others.
+pub(crate) fn changes(files: &Files, wanted: &Interfaces, taken: &BTreeSet<String>) -> Vec<FileChange> {
+    // ifenslave and bridge-utils bring their ports up.
+    let needs_stanza = |name: &&String| {
+        let (one, master) =
+            (&wanted[*name], wanted.values().find(|upper| upper.ports().any(|port| port == *name)));
+        let is_plain = one.kind == Kind::Card && one.extra.is_empty();
+        !master.is_some_and(|master| is_plain && (one.mtu.is_none() || matches!(master.kind, Kind::Bond(_))))
+    };
+    let body: String =
+        bottom_up(wanted).into_iter().filter(needs_stanza).map(|name| stanzas(name, &wanted[name])).collect();
+    let used = in_use(files);
+    let is_included =
+        used.iter().flat_map(|path| sources(path, &files[*path])).any(|pattern| includes(&pattern, OWN));
+    let others = used.iter().map(|path| path.as_str()).chain([MAIN]).filter(|path| *path != OWN);
+    let edited = others.collect::<BTreeSet<_>>().into_iter().filter_map(|path| {
+        let mut text = files.get(path).map(|text| without(text, taken)).unwrap_or_default();
+        if path == MAIN && !is_included {
+            text += &format!("\nsource {OWN}\n");
+        }
+        FileChange::of(files, path, Some(text))
+    });
+    FileChange::of_own(files, OWN, Some(&body)).into_iter().chain(edited).collect()
+}

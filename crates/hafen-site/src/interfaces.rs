@@ -1,0 +1,128 @@
+//! Network interfaces, as the site file and the files of both network managers describe them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use crate::Cidr;
+
+/// The kernel's modes of bonds, in the order of their numbers.
+pub(crate) const BOND_MODES: [&str; 7] =
+    ["balance-rr", "active-backup", "balance-xor", "broadcast", "802.3ad", "balance-tlb", "balance-alb"];
+/// How often a bond looks at its cables, in milliseconds.
+pub(crate) const MIIMON_MS: &str = "100";
+pub(crate) const MTU_DEFAULT: u32 = 1500;
+
+/// The name of a bond's mode, which may be given by its number.
+pub(crate) fn bond_mode(word: &str) -> Option<&'static str> {
+    let numbered = || BOND_MODES.get(word.parse::<usize>().ok()?).copied();
+    BOND_MODES.into_iter().find(|mode| mode.eq_ignore_ascii_case(word)).or_else(numbered)
+}
+
+/// What an interface is.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum Kind {
+    /// A network card.
+    #[default]
+    Card,
+    /// A bond in this mode.
+    Bond(String),
+    /// A VLAN with this id.
+    Vlan(u16),
+    /// A bridge.
+    Bridge {
+        /// Whether it speaks the spanning tree protocol.
+        stp: bool,
+    },
+}
+
+impl Kind {
+    /// Its section in the site file, which is the kernel's word for it, too.
+    pub fn word(&self) -> &'static str {
+        match self {
+            Self::Card => "card",
+            Self::Bond(_) => "bond",
+            Self::Vlan(_) => "vlan",
+            Self::Bridge { .. } => "bridge",
+        }
+    }
+}
+
+/// One interface of one host.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Interface {
+    /// What it is.
+    pub kind: Kind,
+    /// The ports of a bond or bridge, or what a VLAN is on.
+    pub below: BTreeSet<String>,
+    /// Its static addresses.
+    pub addresses: BTreeSet<Cidr>,
+    /// Whether it gets an IPv4 address by DHCP.
+    pub dhcp: bool,
+    /// Default gateways.
+    pub gateways: BTreeSet<IpAddr>,
+    /// Its MTU, unless that is the default.
+    pub mtu: Option<u32>,
+    /// Lines that are passed on as they are, by `ifupdown`, `network` or `netdev`.
+    pub extra: BTreeMap<&'static str, Vec<String>>,
+}
+
+impl Interface {
+    /// Those interfaces below it that can belong to no other.
+    pub(crate) fn ports(&self) -> impl Iterator<Item = &String> {
+        self.below.iter().filter(|_| !matches!(self.kind, Kind::Vlan(_)))
+    }
+
+    pub(crate) fn lines(&self, of: &str) -> &[String] {
+        self.extra.get(of).map_or(&[], Vec::as_slice)
+    }
+
+    pub(crate) fn pass_on(&mut self, of: &'static str, line: String) {
+        self.extra.entry(of).or_default().push(line);
+    }
+}
+
+/// Interfaces by name.
+pub type Interfaces = BTreeMap<String, Interface>;
+
+/// The names, each after those below it. A circle ends where it closes.
+pub(crate) fn bottom_up(all: &Interfaces) -> Vec<&String> {
+    let (mut order, mut left): (Vec<&String>, Vec<&String>) = (Vec::new(), all.keys().collect());
+    loop {
+        let is_ready = |name: &&String| all[*name].below.iter().all(|lower| !left.contains(&lower));
+        let (ready, rest): (Vec<&String>, Vec<&String>) = left.iter().copied().partition(is_ready);
+        if ready.is_empty() {
+            return order;
+        }
+        order.extend(ready);
+        left = rest;
+    }
+}
+
+/// Adds the cards that are only named as ports, and gives each interface the MTU that those above it need.
+pub(crate) fn complete(all: &mut Interfaces) {
+    for lower in all.values().flat_map(|one| one.below.clone()).collect::<Vec<_>>() {
+        all.entry(lower).or_default();
+    }
+    for name in bottom_up(all).into_iter().rev().cloned().collect::<Vec<_>>() {
+        let Interface { below, mtu, .. } = all[&name].clone();
+        for (_, lower) in all.iter_mut().filter(|(name, _)| below.contains(*name)) {
+            lower.mtu = lower.mtu.max(mtu.filter(|mtu| *mtu > MTU_DEFAULT));
+        }
+    }
+    all.values_mut().for_each(|one| one.mtu = one.mtu.filter(|mtu| *mtu != MTU_DEFAULT));
+}
+
+/// What a network manager's files say.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Configured {
+    /// All interfaces, with the cards that are only named as ports.
+    pub interfaces: Interfaces,
+    /// Those that the manager can bring up by name.
+    pub named: BTreeSet<String>,
+    /// Those in Hafen's own files.
+    pub own: BTreeSet<String>,
+    /// Those that stay down at boot.
+    pub not_at_boot: BTreeSet<String>,
+    /// The bonds that do not notice a pulled cable.
+    pub blind: BTreeSet<String>,
+}

@@ -1,0 +1,175 @@
+//! Logging a host in to the site's iSCSI targets.
+
+use std::collections::BTreeSet;
+
+use crate::facts::Facts;
+use crate::finding::listed;
+use crate::plan::{Secrets, needs_package, needs_units};
+use crate::{FileChange, Findings, Iscsi, Portal, Run, Site, Step, Work};
+
+/// The targets of a SAN that a host knows of.
+pub(crate) fn targets(san: &Iscsi, facts: &Facts) -> BTreeSet<String> {
+    if let Some(target) = &san.target {
+        return [target.clone()].into();
+    }
+    let offered = facts
+        .portals
+        .iter()
+        .filter(|(portal, _)| san.portals.contains(portal))
+        .flat_map(|(_, answer)| answer.iter().flatten());
+    let in_use = facts
+        .sessions
+        .iter()
+        .filter(|(_, portal, _)| san.portals.contains(portal))
+        .map(|(target, ..)| target);
+    offered.chain(in_use).cloned().collect()
+}
+
+/// `network_changes`: a portal may only answer after that.
+pub(crate) fn work(
+    site: &Site,
+    facts: &Facts,
+    secrets: &Secrets,
+    network_changes: bool,
+    findings: &mut Findings,
+) -> Work {
+    let (mut work, host) = (Work::default(), &facts.host);
+    let mut written = BTreeSet::new();
+    for (name, san) in &site.iscsi {
+        if !needs_package(facts, "open-iscsi", site.line("iscsi", name, ""), findings) {
+            return work;
+        }
+        let mut chap = None;
+        if let Some((user, path)) = &san.chap {
+            let Some(password) = secrets.get(path) else {
+                let line = site.line("iscsi", name, "password_file");
+                findings.error(
+                    line,
+                    "",
+                    format!("no host has a password in {path}"),
+                    "Write it there on this host. Hafen copies it to the others",
+                );
+                continue;
+            };
+            if facts.passwords.get(path) != Some(password) && written.insert(path) {
+                work.reasons.push(format!("{path} lacks the password for {name}"));
+                let [before, after] = [facts.passwords.get(path), Some(password)]
+                    .map(|text| text.map(|text| format!("{text}\n")));
+                work.write(FileChange {
+                    path: path.clone(),
+                    overwrites: before.is_some(),
+                    before,
+                    after,
+                    is_secret: true,
+                });
+            }
+            chap = Some((user.clone(), password.clone()));
+        }
+        for portal in &san.portals {
+            let offered = match offered(site, name, *portal, facts, network_changes) {
+                Ok(offered) => offered,
+                Err((what, fix)) => {
+                    let line = site.line("iscsi", name, "portals");
+                    // A path that is lost keeps nobody from other changes.
+                    match facts.nodes.iter().any(|node| node.portal == *portal && node.is_automatic) {
+                        true => findings.warning(line, host, what, fix),
+                        false => findings.error(line, host, what, fix),
+                    }
+                    continue;
+                }
+            };
+            match offered {
+                Some(targets) => {
+                    targets.iter().for_each(|target| log_in(target, *portal, chap.as_ref(), facts, &mut work))
+                }
+                None => work.reasons.push(format!("{portal} is asked once the network is changed")),
+            }
+        }
+    }
+    if !site.iscsi.is_empty() {
+        needs_units(facts, &["iscsid"], true, &mut work);
+        needs_units(facts, &["open-iscsi"], false, &mut work);
+    }
+    work
+}
+
+/// The targets to log in to at a portal. None while that cannot be known.
+fn offered(
+    site: &Site,
+    name: &str,
+    portal: Portal,
+    facts: &Facts,
+    network_changes: bool,
+) -> Result<Option<Vec<String>>, (String, String)> {
+    let is_near = |address: &crate::Cidr| address.contains(portal.0.ip());
+    let is_new_network = !facts
+        .links
+        .values()
+        .any(|link| link.is_up && link.addresses.iter().chain(&link.leased).any(is_near))
+        && site
+            .hosts
+            .get(&facts.host)
+            .is_some_and(|all| all.values().any(|one| one.addresses.iter().any(is_near)));
+    match (
+        facts.portals.iter().find(|(one, _)| *one == portal).map(|(_, answer)| answer),
+        &site.iscsi[name].target,
+    ) {
+        (Some(Err(_)) | None, _) if network_changes && is_new_network => Ok(None),
+        (Some(Err(why)), _) => Err((
+            format!("the portal {portal} does not answer: {why}"),
+            "Check the address, the cable and the SAN".to_owned(),
+        )),
+        (Some(Ok(all)), Some(target)) if !all.is_empty() && !all.contains(target) => Err((
+            format!("{portal} has no target {target}, only {}", listed(all)),
+            "Correct 'target'".to_owned(),
+        )),
+        (_, Some(target)) => Ok(Some(vec![target.clone()])),
+        (Some(Ok(all)), None) if !all.is_empty() => Ok(Some(all.clone())),
+        _ => Err((
+            format!("discovery at {portal} finds no target"),
+            format!(
+                "Let the SAN admit {}. If discovery needs a password, name the 'target'",
+                facts.initiator.as_deref().unwrap_or("this host")
+            ),
+        )),
+    }
+}
+
+fn log_in(target: &str, portal: Portal, chap: Option<&(String, String)>, facts: &Facts, work: &mut Work) {
+    let record = format!("iscsiadm -m node -T {target} -p {portal}");
+    let set = |key: &str, value: &str| {
+        let words = format!("{record} -o update -n node.{key} -v");
+        let words = words.split(' ').chain([value]).map(str::to_owned).collect();
+        Step::Run(Run { words, may_fail: false, is_secret: key.ends_with("password") })
+    };
+    let credentials = |chap: Option<&(String, String)>| match chap {
+        Some((user, password)) => vec![
+            set("session.auth.authmethod", "CHAP"),
+            set("session.auth.username", user),
+            set("session.auth.password", password),
+        ],
+        None => vec![set("session.auth.authmethod", "None")],
+    };
+    let node = facts.nodes.iter().find(|node| node.target == target && node.portal == portal);
+    let is_in = facts.sessions.iter().any(|(one, at, _)| one == target && *at == portal);
+    if !is_in {
+        work.reasons.push(format!("it is not logged in to {target} at {portal}"));
+    }
+    if node.is_none() {
+        work.steps.push(Step::run(format!("{record} -o new")));
+        work.undo.insert(0, Step::attempt(format!("{record} -o delete")));
+    }
+    if !node.is_some_and(|node| node.is_automatic) {
+        work.reasons.extend(is_in.then(|| format!("it does not log in at {portal} at boot")));
+        work.steps.push(set("startup", "automatic"));
+    }
+    if node.and_then(|node| node.chap.as_ref()) != chap {
+        work.reasons.extend(is_in.then(|| format!("it has other CHAP credentials for {portal}")));
+        work.steps.extend(credentials(chap));
+        work.undo.extend(node.map(|node| credentials(node.chap.as_ref())).unwrap_or_default());
+    }
+    if !is_in {
+        work.steps.push(Step::run(format!("{record} --login")));
+        work.undo.insert(0, Step::attempt(format!("{record} --logout")));
+    }
+}

@@ -1,0 +1,38 @@
+//! `pure`: the site file, which describes the hosts' networks and shared storage.
+//!
+//! [`Site::read`] understands it. Each host tells its [`Facts`], and [`plan()`] compares both: what is wrong, and the steps that each host
+//! would take. [`describe`] goes the other way, from facts to a site file. [`troubles`] judges what changes by itself: cables and paths.
+
+mod address;
+mod describe;
+pub mod facts;
+mod files;
+mod finding;
+mod health;
+pub mod ifupdown;
+mod interfaces;
+mod iscsi;
+mod model;
+mod multipath;
+mod network;
+pub mod networkd;
+mod plan;
+pub mod pools;
+mod read;
+mod stored;
+mod table;
+mod work;
+
+pub use address::{Cidr, Portal};
+pub use describe::{Description, describe};
+pub use facts::Facts;
+pub use files::FileChange;
+pub use finding::{Finding, Findings};
+pub use health::{Space, check, troubles};
+pub use interfaces::{Interface, Interfaces, Kind};
+pub use model::{Iscsi, Lun, Pool, PoolKind, Site};
+pub use multipath::{CONF as MULTIPATH_CONF, OWN_FILE as MULTIPATH_FILE};
+pub use network::unmet;
+pub use plan::{Plan, Secrets, plan, work};
+pub use stored::PROPERTY;
+pub use work::{Run, Stage, Step, Witness, Work};

@@ -1,0 +1,118 @@
+//! What a site file says.
+
+use std::collections::BTreeMap;
+
+use crate::{Interfaces, Portal};
+
+/// A site file that was understood.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Site {
+    /// As it was written, with Unix line ends.
+    pub text: String,
+    /// The interfaces of each host, with the cards that are only named as ports.
+    pub hosts: BTreeMap<String, Interfaces>,
+    /// The iSCSI targets.
+    pub iscsi: BTreeMap<String, Iscsi>,
+    /// The LUNs, by their names in `/dev/mapper`.
+    pub luns: BTreeMap<String, Lun>,
+    /// The options of multipath's `device` sections, `vendor` and `product` among them.
+    pub devices: BTreeMap<String, Vec<(String, String)>>,
+    /// Where the disks of VMs live.
+    pub pools: BTreeMap<String, Pool>,
+    /// The line of each section and key, as in `bond.bond0` and `bond.bond0.ports`.
+    pub(crate) lines: BTreeMap<String, usize>,
+}
+
+/// A SAN that all hosts log in to.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Iscsi {
+    /// One for each path.
+    pub portals: Vec<Portal>,
+    /// None: all that discovery finds.
+    pub target: Option<String>,
+    /// For CHAP: the user, and the file with the password.
+    pub chap: Option<(String, String)>,
+}
+
+/// A disk that all hosts reach by several paths. It is found by its WWID, or by its number on a SAN.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Lun {
+    /// As `multipath -ll` shows it.
+    pub wwid: Option<String>,
+    /// The name of an [`Iscsi`], and the LUN's number there.
+    pub place: Option<(String, u64)>,
+    /// How many paths each host must have.
+    pub paths: usize,
+}
+
+/// A place for the disks of VMs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Pool {
+    /// What it consists of.
+    pub kind: PoolKind,
+    /// From this usage on, in percent, the status warns.
+    pub warn_percent: u64,
+}
+
+/// What a pool consists of.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum PoolKind {
+    /// A volume group with lvmlockd.
+    Lvm {
+        /// The name of its LUN.
+        lun: String,
+        /// The volume group.
+        group: String,
+    },
+    /// A folder that all hosts share.
+    Directory {
+        /// The folder.
+        path: String,
+        /// The NFS export that the cluster mounts there, and the options for that.
+        nfs: Option<(String, String)>,
+    },
+}
+
+impl Pool {
+    /// The folder in which its disks appear.
+    pub fn folder(&self) -> String {
+        match &self.kind {
+            PoolKind::Lvm { group, .. } => format!("/dev/{group}"),
+            PoolKind::Directory { path, .. } => path.clone(),
+        }
+    }
+
+    /// Its `type` in the site file.
+    pub fn word(&self) -> &'static str {
+        if self.group().is_some() { "lvm" } else { "directory" }
+    }
+
+    /// Its volume group, if it has one.
+    pub fn group(&self) -> Option<&str> {
+        if let PoolKind::Lvm { group, .. } = &self.kind { Some(group) } else { None }
+    }
+}
+
+impl Site {
+    /// The line of a key, or else of its section. 0 if there is neither.
+    pub(crate) fn line(&self, section: &str, name: &str, key: &str) -> usize {
+        let paths = [format!("{section}.{name}.{key}"), format!("{section}.{name}"), section.to_owned()];
+        paths.iter().find_map(|path| self.lines.get(path)).copied().unwrap_or(0)
+    }
+
+    /// The same for an interface of a host. For a card without a section, the line that names it.
+    pub(crate) fn line_of(&self, host: &str, name: &str, key: &str) -> usize {
+        let all = self.hosts.get(host).into_iter().flatten();
+        let own =
+            all.clone().filter(|(one, _)| *one == name).map(|(_, one)| self.line(one.kind.word(), name, key));
+        let above = all.filter(|(_, one)| one.below.contains(name));
+        own.chain(above.map(|(upper, one)| self.line(one.kind.word(), upper, "ports")))
+            .find(|line| *line > 0)
+            .unwrap_or(0)
+    }
+
+    /// Whether a pool needs the lock managers.
+    pub fn has_volume_groups(&self) -> bool {
+        self.pools.values().any(|pool| pool.group().is_some())
+    }
+}

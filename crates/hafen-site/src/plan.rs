@@ -1,0 +1,195 @@
+//! The whole plan: each host's work in each stage, and what only all hosts together can tell.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use hafen_cib::Cib;
+
+use crate::facts::Facts;
+use crate::finding::listed;
+use crate::pools::{self, NewGroup};
+use crate::{Findings, Site, Stage, Step, Work, iscsi, multipath, network};
+
+/// Passwords by their files.
+pub type Secrets = BTreeMap<String, String>;
+
+/// What an apply would do.
+#[derive(Debug, Clone)]
+pub struct Plan {
+    /// What keeps it from being applied, and warnings.
+    pub findings: Findings,
+    /// The work of each host, by stage. Hosts that are as they should be have none.
+    pub works: Vec<(Stage, String, Work)>,
+    /// The volume groups that the first host makes.
+    pub groups: Vec<NewGroup>,
+    /// The cluster's configuration afterwards, without the site file itself.
+    pub cib: Cib,
+    /// The passwords that all hosts are to have.
+    pub secrets: Secrets,
+}
+
+/// Refuses a host without a package. Returns whether it has it.
+pub(crate) fn needs_package(facts: &Facts, package: &str, line: usize, findings: &mut Findings) -> bool {
+    let has = facts.packages.contains(package);
+    if !has {
+        findings.error(
+            line,
+            &facts.host,
+            format!("{package} is not installed"),
+            format!("Run `apt install {package}`"),
+        );
+    }
+    has
+}
+
+/// Has services start at boot, and now if `now`, before the other steps.
+pub(crate) fn needs_units(facts: &Facts, units: &[&str], now: bool, work: &mut Work) {
+    for unit in units {
+        if !facts.enabled.contains(*unit) {
+            work.reasons.push(format!("{unit}.service does not start at boot"));
+        } else if now && !facts.active.contains(*unit) {
+            work.reasons.push(format!("{unit}.service does not run"));
+        } else {
+            continue;
+        }
+        work.steps
+            .insert(0, Step::run(format!("systemctl enable{} {unit}", if now { " --now" } else { "" })));
+    }
+}
+
+/// One host's work in each stage. It depends on no other host, so the host can plan it again.
+pub fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut Findings) -> [Work; 4] {
+    let network = network::work(site, facts, findings);
+    let iscsi = iscsi::work(site, facts, secrets, !network.restarts.is_empty(), findings);
+    let multipath =
+        multipath::work(site, facts, !iscsi.reasons.is_empty() || findings.has_errors(), findings);
+    [network, iscsi, multipath, pools::work(site, facts, findings)]
+}
+
+/// Compares a site with the hosts that answered, of which the one that asks comes first. `erase` names the LUNs whose content may be destroyed.
+pub fn plan(site: &Site, hosts: &[Facts], cib: &Cib, erase: &[String]) -> Plan {
+    let secrets: Secrets = hosts.iter().rev().flat_map(|facts| facts.passwords.clone()).collect();
+    let mut plan = Plan {
+        findings: Findings::default(),
+        works: Vec::new(),
+        groups: Vec::new(),
+        cib: cib.clone(),
+        secrets,
+    };
+    let (findings, line) = (&mut plan.findings, site.line("hosts", "", ""));
+    let members: BTreeSet<&str> = cib.configured_nodes().map(|node| node.uname()).collect();
+    for host in members.iter().filter(|host| !site.hosts.contains_key(**host)) {
+        findings.error(line, "", format!("[hosts] lacks {host}"), format!("Add a line {host} = NUMBER"));
+    }
+    for host in site.hosts.keys().filter(|host| !members.contains(host.as_str())) {
+        findings.warning(
+            line,
+            "",
+            format!("{host} is not in the cluster"),
+            "Join it, or remove it from the site file",
+        );
+    }
+    for facts in hosts.iter().filter(|facts| site.hosts.contains_key(&facts.host)) {
+        let works = Stage::ALL.into_iter().zip(work(site, facts, &plan.secrets, findings));
+        plan.works.extend(
+            works
+                .filter(|(_, work)| !work.reasons.is_empty())
+                .map(|(stage, work)| (stage, facts.host.clone(), work)),
+        );
+        let groups = pools::new_groups(site, facts, erase, findings);
+        if facts.host == hosts[0].host {
+            plan.groups = groups;
+        }
+    }
+    // The host that asks comes last: its user may be cut off.
+    plan.works.sort_by_key(|(stage, host, _)| (*stage, *host == hosts[0].host));
+    compare(site, hosts, findings);
+    for name in erase.iter().filter(|name| !site.luns.contains_key(*name)) {
+        findings.error(
+            0,
+            "",
+            format!("--erase names {name}, which is no LUN of the site file"),
+            format!("Choose from {}", listed(site.luns.keys())),
+        );
+    }
+    let first_pool = site.pools.keys().map(|name| site.line("pool", name, "")).min().unwrap_or(0);
+    let can_fence = cib.fencing_devices().next().is_some() || cib.counts_on_watchdog();
+    if site.has_volume_groups() && !(cib.property_boolean("stonith-enabled") && can_fence) {
+        findings.error(
+            first_pool,
+            "",
+            "a pool of type lvm needs fencing",
+            "Add a device with `hafen fence add`, and keep stonith-enabled true",
+        );
+    }
+    if let Err(why) = pools::configure(site, &mut plan.cib) {
+        findings.error(first_pool, "", why, "Change that first, or keep the pool as it was");
+    }
+    findings.0.sort_by_key(|one| (!one.is_error, one.line));
+    plan
+}
+
+/// The hosts by a value of theirs.
+fn by<'a, T: Ord>(
+    hosts: &'a [Facts],
+    value: impl Fn(&'a Facts) -> Option<T>,
+) -> BTreeMap<T, Vec<&'a String>> {
+    let mut all: BTreeMap<T, Vec<&String>> = BTreeMap::new();
+    hosts
+        .iter()
+        .filter_map(|facts| Some((value(facts)?, &facts.host)))
+        .for_each(|(value, host)| all.entry(value).or_default().push(host));
+    all
+}
+
+/// What must be the same on all hosts, and what must not.
+fn compare(site: &Site, hosts: &[Facts], findings: &mut Findings) {
+    if let Some(san) = site.iscsi.keys().next() {
+        for (name, same) in
+            by(hosts, |facts| facts.initiator.as_ref()).iter().filter(|(_, same)| same.len() > 1)
+        {
+            let fix = "Give each its own in /etc/iscsi/initiatorname.iscsi (`iscsi-iname` makes one), and restart iscsid";
+            same.iter().for_each(|host| {
+                findings.error(
+                    site.line("iscsi", san, ""),
+                    host,
+                    format!("the hosts have the same initiator name, {name}"),
+                    fix,
+                )
+            });
+        }
+    }
+    for name in site.luns.keys() {
+        let line = site.line("lun", name, "");
+        let wwids = by(hosts, |facts| multipath::found(site, name, facts).first().map(|(wwid, _)| *wwid));
+        if wwids.len() > 1 {
+            let each = wwids
+                .iter()
+                .map(|(wwid, hosts)| format!("{wwid} on {}", listed(hosts)))
+                .collect::<Vec<_>>()
+                .join("; ");
+            findings.error(
+                line,
+                "",
+                format!("the LUN {name} is not the same disk on all hosts: {each}"),
+                "Choose one with 'wwid'",
+            );
+        }
+        let texts = by(hosts, |facts| {
+            Some(facts.files.get(multipath::CONF).map_or_else(Vec::new, |text| settings(text)))
+        });
+        if texts.len() > 1 && site.luns.keys().next() == Some(name) {
+            let each = texts.values().map(listed).collect::<Vec<_>>().join(" against ");
+            findings.warning(
+                line,
+                "",
+                format!("{} differs: {each}", multipath::CONF),
+                "Make it the same on all hosts",
+            );
+        }
+    }
+}
+
+/// The words of a file, without its comments.
+fn settings(text: &str) -> Vec<&str> {
+    text.lines().flat_map(|line| line.split('#').next().unwrap_or_default().split_whitespace()).collect()
+}

@@ -1,0 +1,156 @@
+//! From TOML to a [`Site`], with every mistake and its line.
+
+mod network;
+mod storage;
+
+use std::collections::BTreeMap;
+
+use toml_edit::{Document, TableLike};
+
+use crate::table::{Section, instead, is_word, line_at, line_of_key};
+use crate::{Findings, Site};
+
+const SECTIONS: [&str; 9] = ["hosts", "card", "bond", "vlan", "bridge", "iscsi", "lun", "multipath", "pool"];
+const HOSTS_MAXIMUM: usize = 32;
+/// A site file has at most so many sections.
+const SECTIONS_MAXIMUM: usize = 1024;
+
+/// A section such as `[bond.bond0]`.
+struct Named<'a> {
+    kind: &'a str,
+    name: String,
+    line: usize,
+    table: &'a dyn TableLike,
+}
+
+impl<'a> Named<'a> {
+    fn open(&self, text: &'a str, findings: &'a mut Findings) -> Section<'a> {
+        let title = format!("[{}.{}]", self.kind, self.name);
+        Section { text, table: self.table, title, line: self.line, host: None, findings }
+    }
+}
+
+pub(crate) fn site(text: String) -> Result<Site, Findings> {
+    let mut findings = Findings::default();
+    let document = match Document::parse(text.as_str()) {
+        Ok(document) => document,
+        Err(error) => {
+            let line = error.span().map_or(0, |span| line_at(&text, span.start));
+            let fix = match text.lines().nth(line.saturating_sub(1)).is_some_and(|line| !line.is_ascii()) {
+                true => "Replace the typographic quotes or spaces in this line by plain ones",
+                false => {
+                    "The file is TOML: texts need quotes, as in address = \"10.0.0.{n}/24\", and each name is used once"
+                }
+            };
+            findings.error(line, "", error.message().replace('\n', ", "), fix);
+            return Err(findings);
+        }
+    };
+    let root = document.as_table();
+    let mut site = Site { text: text.clone(), ..Site::default() };
+    let sections = sections(&text, root, &mut findings);
+    if sections.len() > SECTIONS_MAXIMUM {
+        findings.error(
+            0,
+            "",
+            format!("the site file has more than {SECTIONS_MAXIMUM} sections"),
+            "Remove some",
+        );
+        return Err(findings);
+    }
+    for Named { kind, name, line, table } in &sections {
+        site.lines.insert(format!("{kind}.{name}"), *line);
+        site.lines.extend(
+            table.iter().map(|(key, _)| (format!("{kind}.{name}.{key}"), line_of_key(&text, *table, key))),
+        );
+    }
+    site.lines.insert("hosts".to_owned(), line_of_key(&text, root, "hosts"));
+    let numbers = hosts(&text, root, &mut findings);
+    network::read(&mut site, &text, &sections, &numbers, &mut findings);
+    storage::read(&mut site, &text, &sections, &mut findings);
+    for finding in findings.0.iter_mut().filter(|one| one.hosts.len() == numbers.len()) {
+        finding.hosts.clear();
+    }
+    findings.0.sort_by_key(|one| one.line);
+    if findings.has_errors() { Err(findings) } else { Ok(site) }
+}
+
+fn sections<'a>(text: &str, root: &'a toml_edit::Table, findings: &mut Findings) -> Vec<Named<'a>> {
+    let mut all = Vec::new();
+    for (kind, item) in root.iter().filter(|(kind, _)| *kind != "hosts") {
+        let line = line_of_key(text, root, kind);
+        if !SECTIONS.contains(&kind) {
+            findings.error(line, "", format!("there is no section '{kind}'"), instead(kind, &SECTIONS));
+            continue;
+        }
+        let named = item.as_table_like().filter(|named| named.iter().all(|(_, one)| one.is_table_like()));
+        let Some(named) = named else {
+            findings.error(
+                line,
+                "",
+                format!("a section '{kind}' needs a name"),
+                format!("Write [{kind}.NAME]"),
+            );
+            continue;
+        };
+        for (name, table) in named.iter().filter_map(|(name, item)| Some((name, item.as_table_like()?))) {
+            // To TOML, [vlan.bond0.30] is a table within a table.
+            let is_id = |id: &str| kind == "vlan" && id.parse::<u32>().is_ok();
+            let inner = table.iter().filter(|(id, _)| is_id(id)).filter_map(|(id, item)| {
+                let (name, line) = (format!("{name}.{id}"), line_of_key(text, table, id));
+                Some(Named { kind, name, line, table: item.as_table_like()? })
+            });
+            let before = all.len();
+            all.extend(inner.take(SECTIONS_MAXIMUM + 1));
+            if all.len() == before {
+                all.push(Named { kind, name: name.to_owned(), line: line_of_key(text, named, name), table });
+            }
+            if all.len() > SECTIONS_MAXIMUM {
+                return all;
+            }
+        }
+    }
+    all.retain(|one| {
+        let is_fine = is_word(&one.name, "-_.") && one.name.len() <= 100;
+        if !is_fine {
+            findings.error(
+                one.line,
+                "",
+                format!("{:?} cannot be a name", one.name),
+                "Use letters, digits, - and _",
+            );
+        }
+        is_fine
+    });
+    all
+}
+
+/// The number of each host.
+fn hosts(text: &str, root: &toml_edit::Table, findings: &mut Findings) -> BTreeMap<String, u64> {
+    let line = line_of_key(text, root, "hosts");
+    let table = root.get("hosts").and_then(toml_edit::Item::as_table_like);
+    let Some(table) = table.filter(|table| (1..=HOSTS_MAXIMUM).contains(&table.len())) else {
+        let what = format!("the site file needs a section [hosts] with 1 to {HOSTS_MAXIMUM} hosts");
+        findings.error(
+            line,
+            "",
+            what,
+            "Give each host a line such as host1 = 11. `hafen site init` does that",
+        );
+        return BTreeMap::new();
+    };
+    let mut section = Section { text, table, title: "[hosts]".to_owned(), line, host: None, findings };
+    let mut numbers = BTreeMap::new();
+    for (host, item) in table.iter() {
+        if item.is_table_like() {
+            section.wrong(
+                host,
+                format!("'{host}' needs a number"),
+                "Write host1 = 11, and put a name with dots in quotes",
+            );
+        } else if let Some(number) = section.number(host, 0..=65_535) {
+            numbers.insert(host.to_owned(), number);
+        }
+    }
+    numbers
+}

@@ -1,0 +1,241 @@
+//! The sections for cards, bonds, VLANs and bridges.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use super::Named;
+use crate::finding::listed;
+use crate::interfaces::{BOND_MODES, bond_mode, bottom_up, complete};
+use crate::table::{Section, instead, is_word};
+use crate::{Cidr, Findings, Interface, Interfaces, Kind, Site};
+
+const COMMON: [&str; 7] = ["address", "gateway", "mtu", "hosts", "ifupdown", "network", "netdev"];
+/// The kernel's limit.
+const NAME_LETTERS_MAXIMUM: usize = 15;
+
+pub(super) fn read(
+    site: &mut Site,
+    text: &str,
+    sections: &[Named<'_>],
+    numbers: &BTreeMap<String, u64>,
+    findings: &mut Findings,
+) {
+    let names: Vec<&str> = numbers.keys().map(String::as_str).collect();
+    for (host, number) in numbers {
+        let mut all = Interfaces::new();
+        for named in sections.iter().filter(|one| ["card", "bond", "vlan", "bridge"].contains(&one.kind)) {
+            let mut section = Section { host: Some((host, &names)), ..named.open(text, findings) };
+            let only = section.words("hosts");
+            for name in only.iter().filter(|name| !names.contains(&name.as_str())) {
+                section.wrong("hosts", format!("[hosts] has no '{name}'"), instead(name, &names));
+            }
+            if (!section.table.contains_key("hosts") || only.contains(host))
+                && all.insert(named.name.clone(), interface(&mut section, named, *number)).is_some()
+            {
+                section.wrong("", format!("two interfaces are named {}", named.name), "Rename one of them");
+            }
+        }
+        let given = all.clone();
+        complete(&mut all);
+        site.hosts.insert(host.clone(), all);
+        judge(site, host, &given, findings);
+    }
+    let mut owners: BTreeMap<IpAddr, (&String, &String)> = BTreeMap::new();
+    for (host, name, one) in
+        site.hosts.iter().flat_map(|(host, all)| all.iter().map(move |(name, one)| (host, name, one)))
+    {
+        for address in one.addresses.iter().map(|cidr| cidr.address) {
+            if let Some((other, its)) = owners.insert(address, (host, name)) {
+                let fix = "Give each host its own number in [hosts], and use it as in \"10.0.0.{n}/24\"";
+                findings.error(
+                    site.line_of(host, name, "address"),
+                    host,
+                    format!("{its} on {other} has {address}, too"),
+                    fix,
+                );
+            }
+        }
+    }
+}
+
+/// Puts a host's number in the place of `{n}`, `{n+100}` and `{n-10}`.
+fn numbered(pattern: &str, number: u64) -> Option<String> {
+    let Some((before, rest)) = pattern.split_once('{') else { return Some(pattern.to_owned()) };
+    let (inside, after) = rest.split_once('}')?;
+    let offset = inside.strip_prefix(['n', 'N'])?;
+    let offset =
+        if offset.is_empty() { 0 } else { offset.strip_prefix(['+', '-']).and(offset.parse().ok())? };
+    Some(format!("{before}{}{after}", number.checked_add_signed(offset)?))
+}
+
+fn interface(section: &mut Section<'_>, named: &Named<'_>, number: u64) -> Interface {
+    let mut one = Interface::default();
+    let own: &[&str] = match named.kind {
+        "bond" => {
+            section.needs("ports", r#"["eth0", "eth1"]"#);
+            let mode = section.text("mode").unwrap_or_else(|| "active-backup".to_owned());
+            if bond_mode(&mode).is_none() {
+                section.wrong("mode", format!("a bond has no mode '{mode}'"), instead(&mode, &BOND_MODES));
+            }
+            one.kind = Kind::Bond(bond_mode(&mode).unwrap_or_default().to_owned());
+            &["ports", "mode"]
+        }
+        "bridge" => {
+            one.kind = Kind::Bridge { stp: section.flag("stp") };
+            &["ports", "stp"]
+        }
+        "vlan" => {
+            vlan(section, &named.name, &mut one);
+            &["on", "id"]
+        }
+        _ => &[],
+    };
+    section.only(&[own, &COMMON].concat());
+    if own.contains(&"ports") {
+        one.below = section.words("ports").into_iter().collect();
+    }
+    for pattern in section.words("address") {
+        let address = numbered(&pattern, number).ok_or_else(|| format!("'{pattern}' is not a pattern"));
+        match address.and_then(|text| text.parse::<Cidr>()) {
+            _ if pattern.eq_ignore_ascii_case("dhcp") => one.dhcp = true,
+            Ok(cidr) if cidr.is_reserved() || cidr.address.is_multicast() || cidr.address.is_loopback() => {
+                section.wrong(
+                    "address",
+                    format!("{cidr} cannot be the address of a host"),
+                    "Choose another one",
+                );
+            }
+            Ok(cidr) => drop(one.addresses.insert(cidr)),
+            Err(why) => section.wrong("address", why, "Write it like \"10.0.0.{n}/24\""),
+        }
+    }
+    for text in section.words("gateway") {
+        match text.parse::<IpAddr>() {
+            Ok(gateway) if one.gateways.iter().any(|other| other.is_ipv4() == gateway.is_ipv4()) => {
+                section.wrong("gateway", "there are two gateways", "Give one for IPv4, and one for IPv6");
+            }
+            Ok(gateway) => drop(one.gateways.insert(gateway)),
+            Err(_) => section.wrong(
+                "gateway",
+                format!("'{text}' is not an IP address"),
+                "Write it like \"10.0.0.1\"",
+            ),
+        }
+    }
+    one.mtu = section.number("mtu", 576..=65_535).map(|mtu| mtu as u32);
+    for of in ["ifupdown", "network", "netdev"] {
+        let lines = section.texts(of).into_iter().filter(|line| !line.is_empty());
+        lines.for_each(|line| one.pass_on(of, line));
+    }
+    one
+}
+
+/// A name such as `bond0.30` says it all.
+fn vlan(section: &mut Section<'_>, name: &str, one: &mut Interface) {
+    let by_name = name.rsplit_once('.').and_then(|(on, id)| Some((on.to_owned(), id.parse::<u64>().ok()?)));
+    if by_name.is_none() {
+        section.needs("on", "\"bond0\"");
+        section.needs("id", "30");
+    }
+    let (on, id) = by_name.clone().unzip();
+    let (on, id) = (section.text("on").or(on), section.number("id", 1..=4094).or(id));
+    if by_name.is_some() && by_name != on.clone().zip(id) || id.is_some_and(|id| !(1..=4094).contains(&id)) {
+        section.wrong(
+            "",
+            format!("{name} is not the name of that VLAN"),
+            "Name it INTERFACE.ID with an id from 1 to 4094, or without a dot",
+        );
+    }
+    (one.kind, one.below) = (Kind::Vlan(id.unwrap_or(0) as u16), on.into_iter().collect());
+}
+
+fn judge(site: &Site, host: &str, given: &Interfaces, findings: &mut Findings) {
+    let all = &site.hosts[host];
+    let (order, mut masters) = (bottom_up(all), BTreeMap::new());
+    for (name, one) in all {
+        let mut wrong = |key: &str, what: String, fix: &str| {
+            findings.error(site.line_of(host, name, key), host, what, fix)
+        };
+        if !is_word(name, "-_.") || name.len() > NAME_LETTERS_MAXIMUM || name == "lo" {
+            wrong(
+                "",
+                format!("{name:?} cannot be the name of an interface"),
+                "Use up to 15 letters, digits, - and _",
+            );
+        }
+        if !order.contains(&name) {
+            wrong(
+                "ports",
+                format!("{name} is built on itself"),
+                "Stack them like this: cards, bond, VLAN, bridge",
+            );
+        }
+        if matches!(one.kind, Kind::Bond(_))
+            && given[name].below.is_empty()
+            && site.lines.contains_key(&format!("bond.{name}.ports"))
+        {
+            wrong("ports", format!("{name} has no ports"), "Name its cards");
+        }
+        for port in one.ports() {
+            if let Some(other) = masters.insert(port, name) {
+                wrong(
+                    "ports",
+                    format!("{port} is a port of both {other} and {name}"),
+                    "Give each its own card or VLAN",
+                );
+            }
+            if all[port].dhcp || !all[port].addresses.is_empty() {
+                wrong(
+                    "ports",
+                    format!("{port} is a port of {name}, and has an address"),
+                    &format!("Move the address to {name}"),
+                );
+            }
+            match (&one.kind, &all[port].kind) {
+                (_, Kind::Card) | (Kind::Bridge { .. }, Kind::Bond(_) | Kind::Vlan(_)) => {}
+                (_, kind) => wrong(
+                    "ports",
+                    format!("the {} {port} cannot be a port of {name}", kind.word()),
+                    "Stack them like this: cards, bond, VLAN, bridge",
+                ),
+            }
+        }
+        for gateway in &one.gateways {
+            let is_local = matches!(gateway, IpAddr::V6(address) if address.is_unicast_link_local());
+            let is_near = |cidr: &Cidr| {
+                cidr.contains(*gateway) && cidr.address != *gateway || is_local && cidr.address.is_ipv6()
+            };
+            if !one.addresses.iter().any(is_near)
+                && (!one.addresses.is_empty()
+                    || !site.lines.contains_key(&format!("{}.{name}.address", one.kind.word()))
+                    || one.dhcp)
+            {
+                wrong(
+                    "gateway",
+                    format!("the gateway {gateway} is not in a network of {name}"),
+                    "Correct the gateway or the address",
+                );
+            }
+        }
+        if let Some((own, needed)) =
+            given.get(name).and_then(|one| one.mtu).zip(one.mtu).filter(|(own, needed)| own < needed)
+        {
+            wrong(
+                "mtu",
+                format!("{name} has the MTU {own}, and carries one of {needed}"),
+                "Remove this line",
+            );
+        }
+    }
+    let routers = Vec::from_iter(
+        all.iter().filter(|(_, one)| one.gateways.iter().any(IpAddr::is_ipv4)).map(|(name, _)| name),
+    );
+    if let [_, second, ..] = routers[..] {
+        findings.error(
+            site.line_of(host, second, "gateway"),
+            host,
+            format!("{} each have a gateway", listed(&routers)),
+            "Keep one",
+        );
+    }
+}

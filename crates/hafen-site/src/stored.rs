@@ -1,0 +1,53 @@
+//! The site file as a file, and in the cluster's configuration.
+
+use std::io::Read;
+
+use hafen_cib::Cib;
+
+use crate::{Findings, Site};
+
+/// The cluster property that holds the site file.
+pub const PROPERTY: &str = "site-file";
+/// No site file is longer.
+const BYTES_MAXIMUM: usize = 256 << 10;
+
+impl Site {
+    /// Reads a file's content, however it was saved.
+    pub fn read(source: impl Read) -> Result<Self, Findings> {
+        let unreadable = |why: String| {
+            let mut findings = Findings::default();
+            findings.error(0, "", why, "Give a site file as `hafen site init` writes it");
+            findings
+        };
+        let too_long = || unreadable(format!("the site file is larger than {} KiB", BYTES_MAXIMUM >> 10));
+        let mut bytes = Vec::new();
+        source
+            .take(BYTES_MAXIMUM as u64 + 1)
+            .read_to_end(&mut bytes)
+            .map_err(|error| unreadable(error.to_string()))?;
+        if bytes.len() > BYTES_MAXIMUM {
+            return Err(too_long());
+        }
+        let bytes = hafen_cib::text::plain(bytes).map_err(|error| unreadable(error.to_string()))?;
+        if bytes.len() > BYTES_MAXIMUM {
+            return Err(too_long());
+        }
+        let text = String::from_utf8_lossy(&bytes).replace("\r\n", "\n").replace('\r', "\n");
+        crate::read::site(text.trim_start_matches('\u{feff}').trim_end().to_owned() + "\n")
+    }
+
+    /// The site that was last applied, if any.
+    pub fn stored(cib: &Cib) -> Result<Option<Self>, String> {
+        let Some(packed) = cib.property(PROPERTY) else { return Ok(None) };
+        let site = hafen_vm::unpack(packed).and_then(|text| Self::read(text).map_err(|why| why.to_string()));
+        site.map(Some)
+            .map_err(|why| format!("the property {PROPERTY} is damaged ({why}). See `hafen config history`"))
+    }
+
+    /// Makes it the cluster's site.
+    pub fn store(&self, cib: &mut Cib) {
+        if Self::stored(cib).ok().flatten().is_none_or(|stored| stored.text != self.text) {
+            cib.set_property(PROPERTY, &hafen_vm::pack(&self.text));
+        }
+    }
+}

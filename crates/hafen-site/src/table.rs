@@ -1,0 +1,153 @@
+//! Reading the values of one section of TOML, with a finding for each that is wrong.
+
+use std::ops::RangeInclusive;
+
+use toml_edit::{Item, TableLike, Value};
+
+use crate::Findings;
+use crate::finding::listed;
+
+pub(crate) fn line_at(text: &str, offset: usize) -> usize {
+    1 + text.bytes().take(offset).filter(|byte| *byte == b'\n').count()
+}
+
+pub(crate) fn line_of_key(text: &str, table: &dyn TableLike, key: &str) -> usize {
+    table.key(key).and_then(toml_edit::Key::span).map_or(0, |span| line_at(text, span.start))
+}
+
+/// What to do about a word that is not among the known ones.
+pub(crate) fn instead(word: &str, known: &[&str]) -> String {
+    match hafen_crm::nearest(word, known.iter().copied()) {
+        Some(near) => format!("Write {near}"),
+        None => format!("Choose from {}", listed(known)),
+    }
+}
+
+pub(crate) struct Section<'a> {
+    pub(crate) text: &'a str,
+    pub(crate) table: &'a dyn TableLike,
+    /// As in `[bond.bond0]`.
+    pub(crate) title: String,
+    pub(crate) line: usize,
+    /// The host for which it is read, and all hosts. Without them, values cannot differ by host.
+    pub(crate) host: Option<(&'a str, &'a [&'a str])>,
+    pub(crate) findings: &'a mut Findings,
+}
+
+impl<'a> Section<'a> {
+    pub(crate) fn wrong(&mut self, key: &str, what: impl Into<String>, fix: impl Into<String>) {
+        let line = Some(line_of_key(self.text, self.table, key)).filter(|line| *line > 0);
+        self.findings.error(line.unwrap_or(self.line), self.host.map_or("", |(host, _)| host), what, fix);
+    }
+
+    pub(crate) fn only(&mut self, known: &[&str]) {
+        for (key, _) in self.table.iter().filter(|(key, _)| !known.contains(key)) {
+            let line = line_of_key(self.text, self.table, key);
+            self.findings.error(line, "", format!("{} has no key '{key}'", self.title), instead(key, known));
+        }
+    }
+
+    /// Refuses a section without this key. `example` is a value for it.
+    pub(crate) fn needs(&mut self, key: &str, example: &str) {
+        if self.item(key).is_none() {
+            self.wrong(
+                key,
+                format!("{} lacks '{key}'", self.title),
+                format!("Add a line such as {key} = {example}"),
+            );
+        }
+    }
+
+    fn item(&mut self, key: &str) -> Option<&'a Item> {
+        let item = self.table.get(key)?;
+        let (Some(by_host), Some((host, all))) = (item.as_table_like(), self.host) else { return Some(item) };
+        for (name, _) in by_host.iter().filter(|(name, _)| *name != "default" && !all.contains(name)) {
+            let line = line_of_key(self.text, by_host, name);
+            self.findings.error(line, "", format!("[hosts] has no '{name}'"), instead(name, all));
+        }
+        by_host.get(host).or_else(|| by_host.get("default"))
+    }
+
+    /// A text or a list of texts.
+    pub(crate) fn texts(&mut self, key: &str) -> Vec<String> {
+        let Some(item) = self.item(key) else { return Vec::new() };
+        let plain = |value: &Value| match value {
+            Value::String(text) if !text.value().contains(char::is_control) => {
+                Some(text.value().trim().to_owned())
+            }
+            Value::Integer(number) => Some(number.value().to_string()),
+            Value::Boolean(truth) => Some(truth.value().to_string()),
+            _ => None,
+        };
+        let all = match item.as_value() {
+            Some(Value::Array(values)) => values.iter().map(plain).collect(),
+            value => value.and_then(plain).map(|text| vec![text]),
+        };
+        all.unwrap_or_else(|| {
+            self.wrong(
+                key,
+                format!("the value of '{key}' is not a line of text"),
+                format!("Write {key} = \"...\""),
+            );
+            Vec::new()
+        })
+    }
+
+    /// The same, where a text may hold several words.
+    pub(crate) fn words(&mut self, key: &str) -> Vec<String> {
+        self.texts(key)
+            .join(" ")
+            .split([' ', ','])
+            .filter(|word| !word.is_empty())
+            .map(str::to_owned)
+            .collect()
+    }
+
+    pub(crate) fn text(&mut self, key: &str) -> Option<String> {
+        let mut texts = self.texts(key);
+        if texts.len() > 1 {
+            self.wrong(key, format!("'{key}' takes one value"), "Remove the others");
+        }
+        texts.pop()
+    }
+
+    /// A text of letters, digits and these signs, which cannot be taken for an option.
+    pub(crate) fn word(&mut self, key: &str, signs: &str) -> Option<String> {
+        let text = self.text(key)?;
+        if !is_word(&text, signs) {
+            self.wrong(
+                key,
+                format!("'{text}' cannot be the value of '{key}'"),
+                format!("Use letters, digits and {signs}"),
+            );
+        }
+        Some(text)
+    }
+
+    pub(crate) fn number(&mut self, key: &str, range: RangeInclusive<u64>) -> Option<u64> {
+        let text = self.text(key)?;
+        let number = text.trim_end_matches('%').parse().ok().filter(|number| range.contains(number));
+        if number.is_none() {
+            self.wrong(
+                key,
+                format!("'{key}' cannot be {text}"),
+                format!("Give a number from {} to {}", range.start(), range.end()),
+            );
+        }
+        number
+    }
+
+    pub(crate) fn flag(&mut self, key: &str) -> bool {
+        let Some(text) = self.text(key) else { return false };
+        hafen_cib::values::parse_boolean(&text).unwrap_or_else(|| {
+            self.wrong(key, format!("'{key}' cannot be {text}"), "Write true or false");
+            false
+        })
+    }
+}
+
+pub(crate) fn is_word(text: &str, signs: &str) -> bool {
+    !text.is_empty()
+        && !text.starts_with(['-', '.'])
+        && text.chars().all(|sign| sign.is_ascii_alphanumeric() || signs.contains(sign))
+}

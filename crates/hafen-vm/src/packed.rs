@@ -1,0 +1,21 @@
+//! A text as a value of the configuration: gzip, then base64url without padding. Every tool's quoting leaves that intact.
+
+use std::io::{Cursor, Read};
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use flate2::read::{GzDecoder, GzEncoder};
+
+/// The value for a text.
+pub fn pack(text: &str) -> String {
+    let mut bytes = Vec::new();
+    // Reading from memory cannot fail.
+    let _ = GzEncoder::new(text.as_bytes(), flate2::Compression::best()).read_to_end(&mut bytes);
+    URL_SAFE_NO_PAD.encode(bytes)
+}
+
+/// The text of a value. The caller limits how much of it is read.
+pub fn unpack(packed: &str) -> Result<impl Read, String> {
+    let bytes = URL_SAFE_NO_PAD.decode(packed).map_err(|error| error.to_string())?;
+    Ok(GzDecoder::new(Cursor::new(bytes)))
+}

@@ -1,0 +1,38 @@
+"""An iSCSI SAN on tgt: one target with CHAP, and a portal in each of two networks."""
+
+import os
+import subprocess
+import time
+
+from .common import NETWORKS, STATE, LabError, run
+
+TARGET = "iqn.2026-01.org.example:san"
+# In MiB, by LUN number. LUN 2 holds a file system.
+SIZES = {1: 256, 2: 64, 3: 64}
+
+
+def make_disks() -> None:
+    for lun, mib in SIZES.items():
+        run("truncate", f"--size={mib}M", STATE / f"lun{lun}.disk")
+    run("mke2fs", "-q", "-t", "ext4", STATE / "lun2.disk")
+
+
+def administer(words: str) -> None:
+    run("tgtadm", "--lld", "iscsi", *words.split(), cwd=STATE)
+
+
+def start() -> None:
+    os.environ["TGT_IPC_SOCKET"] = str(STATE / "tgt")
+    portals = ",".join(f"portal={NETWORKS[network]}.1:3260" for network in ("san-a", "san-b"))
+    subprocess.Popen(["tgtd", "--foreground", "--iscsi", portals], cwd=STATE, stdin=subprocess.DEVNULL)
+    for _ in range(100):
+        try:
+            administer(f"--mode target --op new --tid 1 --targetname {TARGET}")
+            break
+        except LabError:
+            time.sleep(0.1)
+    for lun in SIZES:
+        administer(f"--mode logicalunit --op new --tid 1 --lun {lun} --backing-store lun{lun}.disk")
+    administer("--mode account --op new --user hafen --password lab-secret-123")
+    administer("--mode account --op bind --tid 1 --user hafen")
+    administer("--mode target --op bind --tid 1 --initiator-address ALL")
