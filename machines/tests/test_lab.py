@@ -7,7 +7,7 @@ from lab import scenario
 from lab.common import PROJECT, SOURCES, LabError
 from lab.heartbeats import Heartbeats
 
-GUIDE = ["install", "fencing", "pacemaker", "upgrade", "failures", "xen", "migration-setup", "hosts"]
+GUIDE = ["install", "fencing", "pacemaker", "upgrade", "failures", "xen", "migration-setup", "hosts", "site", "storage"]
 
 
 def seen(*beats):

@@ -33,6 +33,11 @@ impl Cidr {
             && (bits(self.address) ^ bits(other)).leading_zeros() >= self.prefix.into()
     }
 
+    /// Whether its network has no other address.
+    pub(crate) fn is_single(self) -> bool {
+        self.prefix == if self.address.is_ipv4() { 32 } else { 128 }
+    }
+
     /// Whether it is the address of an IPv4 network itself, or its broadcast address.
     pub(crate) fn is_reserved(self) -> bool {
         let IpAddr::V4(address) = self.address else { return false };

@@ -9,7 +9,7 @@ use crate::facts::{Content, Facts, Manager};
 use crate::finding::listed;
 use crate::interfaces::bottom_up;
 use crate::table::is_word;
-use crate::{Cidr, Interface, Interfaces, Kind, Secrets, network};
+use crate::{Cidr, Interface, Interfaces, Kind, Secrets, Site, network};
 
 /// What `hafen site init` writes.
 #[derive(Debug, Clone, Default)]
@@ -75,16 +75,20 @@ pub fn describe(hosts: &[Facts], cib: &Cib) -> Description {
     found
 }
 
-/// What is configured and there. Stanzas for cards that are gone are left alone.
+/// What is configured, but for the cards that are gone and what is built on them.
 fn interfaces(facts: &Facts) -> Interfaces {
     let mut all = network::configured(facts, &facts.files).interfaces;
-    let cannot = |name: &String, one: &Interface| match (&one.kind, facts.links.get(name)) {
-        (Kind::Card, link) => {
-            link.is_none_or(|link| ["bond", "vlan", "bridge"].contains(&link.kind.as_str()))
+    for name in bottom_up(&all).into_iter().cloned().collect::<Vec<_>>() {
+        let is_card = facts
+            .links
+            .get(&name)
+            .is_some_and(|link| !["bond", "vlan", "bridge"].contains(&link.kind.as_str()));
+        if all[&name].kind == Kind::Card && !is_card
+            || all[&name].below.iter().any(|lower| !all.contains_key(lower))
+        {
+            all.remove(&name);
         }
-        (_, link) => link.is_none(),
-    };
-    all.retain(|name, one| !cannot(name, one));
+    }
     all
 }
 
@@ -156,6 +160,18 @@ fn networks(hosts: &[&Facts], numbers: &[i64]) -> String {
                 },
             )
             .collect();
+        let gone = Vec::from_iter(
+            network::configured(facts, &facts.files)
+                .interfaces
+                .into_keys()
+                .filter(|name| !all.contains_key(name)),
+        );
+        if !gone.is_empty() {
+            notes
+                .entry(format!("Left out, because a card is missing: {}", listed(gone)))
+                .or_default()
+                .push(&facts.host);
+        }
         let note = match facts.manager {
             Manager::Other => {
                 "Neither ifupdown nor systemd-networkd's own files manage the network".to_owned()
@@ -199,6 +215,12 @@ fn storage(hosts: &[&Facts], cib: &Cib, found: &mut Description) {
             found.secrets.insert(path, password.clone());
         }
     }
+    // The hosts cannot tell these.
+    let stored = Site::stored(cib).ok().flatten().unwrap_or_default();
+    for (name, options) in &stored.devices {
+        *text += &format!("\n[multipath.{}]\n", key(name));
+        text.extend(options.iter().map(|(option, value)| format!("{option} = {}\n", quoted(value))));
+    }
     let (mut pools, mut done) = (String::new(), BTreeSet::new());
     for (wwid, disk) in hosts.iter().flat_map(|facts| &facts.disks) {
         let same: Vec<_> = hosts.iter().filter_map(|facts| facts.disks.get(wwid)).collect();
@@ -221,7 +243,16 @@ fn storage(hosts: &[&Facts], cib: &Cib, found: &mut Description) {
             && is_word(group, "-_")
             && done.insert(group)
         {
-            pools += &format!("\n[pool.{group}]\ntype = \"lvm\"\nlun = {}\n", quoted(name));
+            let known = stored
+                .pools
+                .iter()
+                .find(|(_, pool)| pool.group() == Some(group))
+                .map_or(group, |(name, _)| name);
+            pools += &format!(
+                "\n[pool.{known}]\ntype = \"lvm\"\nlun = {}\nvolume_group = {}\n",
+                quoted(name),
+                quoted(group)
+            );
         }
     }
     for (path, (kind, source, _)) in hosts.first().into_iter().flat_map(|facts| &facts.mounts) {

@@ -65,8 +65,10 @@ pub fn troubles(site: &Site, facts: &Facts) -> Vec<(String, String)> {
                     (format!("on {host}, {card} has no link"), "Check its cable and its switch".to_owned())
                 }));
             }
-            _ => all
-                .push((format!("on {host}, {card} is not in use"), "`hafen site check` says why".to_owned())),
+            _ => all.push((
+                format!("on {host}, {card} is not in use"),
+                "`hafen site plan` shows what restores it".to_owned(),
+            )),
         }
     }
     let lost: Vec<_> =

@@ -147,7 +147,10 @@ pub fn read(files: &Files) -> Configured {
         };
         found.not_at_boot.extend((!comes_up).then(|| name.clone()));
     }
-    found.named = stanzas.into_keys().collect();
+    let names = |lines: &[Line]| {
+        lines.iter().filter(|line| line.words[0] == "iface").map(|line| line.words[1].clone()).collect()
+    };
+    found.named = stanzas.iter().map(|(name, lines)| (name.clone(), names(lines))).collect();
     // bridge-utils makes the VLAN that a port is named after.
     let ports: Vec<String> = found.interfaces.values().flat_map(|one| one.below.clone()).collect();
     for port in ports {
@@ -155,6 +158,27 @@ pub fn read(files: &Files) -> Configured {
     }
     complete(&mut found.interfaces);
     found
+}
+
+/// Where a line goes if an interface has several stanzas.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Place {
+    First,
+    Inet6,
+    /// It may need all addresses.
+    Last,
+}
+
+impl Place {
+    fn of(line: &str) -> Self {
+        match line.split_whitespace().next().unwrap_or_default().replace('_', "-").as_str() {
+            "up" | "post-up" => Self::Last,
+            "accept-ra" | "autoconf" | "privext" | "dad-attempts" | "dad-interval" | "preferred-lifetime" => {
+                Self::Inet6
+            }
+            _ => Self::First,
+        }
+    }
 }
 
 /// All stanzas of one interface.
@@ -189,6 +213,7 @@ impl Stanzas {
                 }
             }
         }
+        found.one.extra.values_mut().for_each(|lines| lines.sort_by_key(|line| Place::of(line)));
         unusual.into_iter().for_each(|line| found.one.pass_on(EXTRA, line));
         found
     }
@@ -212,7 +237,7 @@ impl Stanzas {
                 } else {
                     format!("{address}/{}", netmask?)
                 };
-                one.addresses.insert(full.parse().ok()?);
+                one.add_address(full.parse().ok()?);
             }
             ("gateway", [gateway]) => drop(one.gateways.insert(gateway.parse().ok()?)),
             ("mtu", [mtu]) => one.mtu = Some(mtu.parse().ok()?),
@@ -280,22 +305,34 @@ fn stanzas(name: &str, one: &Interface) -> String {
         _ => Vec::new(),
     };
     options.extend(one.mtu.map(|mtu| format!("mtu {mtu}")));
-    options.extend_from_slice(passed);
     let mut gateways = one.gateways.clone();
     let mut methods: Vec<(&str, Vec<String>)> = Vec::from_iter(one.dhcp.then(|| ("inet dhcp", Vec::new())));
     for cidr in &one.addresses {
-        let is_near =
-            |gateway: &&IpAddr| cidr.contains(**gateway) || gateway.is_ipv6() && cidr.address.is_ipv6();
+        let is_near = |gateway: &&IpAddr| match one.addresses.iter().find(|own| own.contains(**gateway)) {
+            Some(own) => own == cidr,
+            None => gateway.is_ipv6() == cidr.address.is_ipv6(),
+        };
         let gateway = one.gateways.iter().find(is_near).and_then(|gateway| gateways.take(gateway));
         let mut lines = vec![format!("address {cidr}")];
         lines.extend(gateway.map(|gateway| format!("gateway {gateway}")));
-        lines.extend(cidr.address.is_ipv6().then(|| "dad-attempts 0".to_owned()));
+        lines.extend(
+            (cidr.address.is_ipv6() && passed.iter().all(|line| !line.starts_with("dad-attempts")))
+                .then(|| "dad-attempts 0".to_owned()),
+        );
         methods.push((if cidr.address.is_ipv4() { "inet static" } else { "inet6 static" }, lines));
     }
     if methods.is_empty() {
         methods.push(("inet manual", Vec::new()));
     }
     methods[0].1.extend(options);
+    for line in passed {
+        let at = match Place::of(line) {
+            Place::First => 0,
+            Place::Inet6 => methods.iter().position(|(method, _)| method.starts_with("inet6")).unwrap_or(0),
+            Place::Last => methods.len() - 1,
+        };
+        methods[at].1.push(line.clone());
+    }
     let mut text = format!("\nauto {name}\n");
     for (method, lines) in methods {
         text += &format!("iface {name} {method}\n");

@@ -54,8 +54,8 @@ pub struct Interface {
     pub kind: Kind,
     /// The ports of a bond or bridge, or what a VLAN is on.
     pub below: BTreeSet<String>,
-    /// Its static addresses.
-    pub addresses: BTreeSet<Cidr>,
+    /// Its static addresses, the primary one first.
+    pub addresses: Vec<Cidr>,
     /// Whether it gets an IPv4 address by DHCP.
     pub dhcp: bool,
     /// Default gateways.
@@ -70,6 +70,24 @@ impl Interface {
     /// Those interfaces below it that can belong to no other.
     pub(crate) fn ports(&self) -> impl Iterator<Item = &String> {
         self.below.iter().filter(|_| !matches!(self.kind, Kind::Vlan(_)))
+    }
+
+    /// How it differs from what is wanted, as the end of a sentence.
+    pub(crate) fn difference(&self, wanted: &Self) -> &'static str {
+        match () {
+            () if self.kind != wanted.kind => "is of another kind or mode",
+            () if self.below != wanted.below => "has other ports",
+            () if (&self.addresses, self.dhcp) != (&wanted.addresses, wanted.dhcp) => "has other addresses",
+            () if self.gateways != wanted.gateways => "has another gateway",
+            () if self.mtu != wanted.mtu => "has another MTU",
+            () => "has other lines",
+        }
+    }
+
+    pub(crate) fn add_address(&mut self, address: Cidr) {
+        if !self.addresses.contains(&address) {
+            self.addresses.push(address);
+        }
     }
 
     pub(crate) fn lines(&self, of: &str) -> &[String] {
@@ -117,8 +135,8 @@ pub(crate) fn complete(all: &mut Interfaces) {
 pub struct Configured {
     /// All interfaces, with the cards that are only named as ports.
     pub interfaces: Interfaces,
-    /// Those that the manager can bring up by name.
-    pub named: BTreeSet<String>,
+    /// The names by which ifupdown brings each up: its own, then its aliases.
+    pub named: BTreeMap<String, BTreeSet<String>>,
     /// Those in Hafen's own files.
     pub own: BTreeSet<String>,
     /// Those that stay down at boot.

@@ -1,11 +1,12 @@
 //! From a host's network to that of the site file.
 
+mod judge;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::facts::{Facts, Files, Link, Manager};
 use crate::finding::listed;
 use crate::interfaces::{Configured, MTU_DEFAULT, bottom_up};
-use crate::plan::needs_package;
 use crate::{
     FileChange, Findings, Interface, Interfaces, Kind, Site, Step, Witness, Work, ifupdown, networkd,
 };
@@ -39,8 +40,8 @@ pub fn unmet(wanted: &Interfaces, links: &BTreeMap<String, Link>) -> Vec<(String
             ports.next().map(|port| format!("lacks its port {port}")),
             link.is_blind.then(|| "does not notice a pulled cable".to_owned()),
             one.addresses
-                .difference(&link.addresses)
-                .next()
+                .iter()
+                .find(|address| !link.addresses.contains(address))
                 .map(|address| format!("lacks the address {address}")),
             one.gateways
                 .difference(&link.gateways)
@@ -96,7 +97,7 @@ pub(crate) fn work(site: &Site, facts: &Facts, findings: &mut Findings) -> Work 
         let mut all = wanted.values();
         all.any(|new| {
             new.ports().any(|port| one.ports().any(|own| own == port))
-                || !new.addresses.is_disjoint(&one.addresses)
+                || new.addresses.iter().any(|address| one.addresses.contains(address))
         })
     };
     let in_the_way = old.interfaces.iter().filter(|(_, one)| is_in_the_way(one)).map(|(name, _)| name);
@@ -112,7 +113,9 @@ pub(crate) fn work(site: &Site, facts: &Facts, findings: &mut Findings) -> Work 
     work.reasons.extend(
         files.iter().filter(|file| file.overwrites).map(|file| format!("{} was edited by hand", file.path)),
     );
-    if change.drops_lines(&taken) {
+    let lost = change.lost_lines(&taken);
+    if !lost.is_empty() {
+        work.reasons.extend(lost);
         files
             .iter_mut()
             .filter(|file| file.before.is_some() && !file.path.contains("hafen"))
@@ -135,10 +138,10 @@ impl Change<'_> {
             let is_plain = |one: &&Interface| **one != Interface::default();
             let [before, after] = [old, &self.new].map(|all| all.interfaces.get(name).filter(is_plain));
             let how = match (before, after) {
-                (None, Some(_)) => "is not configured",
+                (None, Some(_)) => "is not configured yet",
                 (Some(_), None) if self.wanted.contains_key(name) => "has settings that the site file lacks",
                 (Some(_), None) => "is not in the site file",
-                (before, after) if before != after => "is configured differently",
+                (Some(before), Some(after)) if before != after => before.difference(after),
                 _ if old.blind.contains(name) => "is configured not to notice a pulled cable",
                 _ if old.not_at_boot.contains(name) && self.wanted.contains_key(name) => {
                     "does not come up at boot"
@@ -151,15 +154,25 @@ impl Change<'_> {
         changed
     }
 
-    /// Whether the administrator's files have lines that the site file lacks.
-    fn drops_lines(&self, taken: &BTreeSet<String>) -> bool {
-        let lines = |all: &Configured| -> BTreeSet<String> {
-            let theirs = all.interfaces.iter().filter(|(name, _)| {
-                taken.contains(*name) && !(std::ptr::eq(all, &self.old) && all.own.contains(*name))
-            });
-            theirs.flat_map(|(_, one)| one.extra.values().flatten().cloned()).collect()
-        };
-        !lines(&self.old).is_subset(&lines(&self.new))
+    /// The lines in the administrator's files that the site file lacks, in words.
+    fn lost_lines(&self, taken: &BTreeSet<String>) -> Vec<String> {
+        // A line may have moved to another interface.
+        let kept: BTreeSet<&String> =
+            self.new.interfaces.values().flat_map(|one| one.extra.values().flatten()).collect();
+        let theirs = self
+            .old
+            .interfaces
+            .iter()
+            .filter(|(name, _)| taken.contains(*name) && !self.old.own.contains(*name));
+        let lists = theirs.flat_map(|(name, one)| one.extra.iter().map(move |(of, lines)| (name, of, lines)));
+        let lost = lists.filter(|(.., lines)| lines.iter().any(|line| !kept.contains(line)));
+        lost.map(|(name, of, lines)| {
+            format!(
+                "{name} would lose lines. To keep them, give it {of} = {}",
+                serde_json::Value::from(lines.clone())
+            )
+        })
+        .collect()
     }
 
     /// The interfaces that go down, the lowest first.
@@ -189,9 +202,14 @@ impl Change<'_> {
     fn down(&self, names: &[String], from: &Configured, to: &Configured) -> Vec<Step> {
         let mut steps = Vec::new();
         for name in names.iter().rev() {
-            if self.facts.manager == Manager::Ifupdown && from.named.contains(name) {
-                steps.push(Step::attempt(format!("ifdown --force {name}")));
-            }
+            steps.extend(
+                from.named
+                    .get(name)
+                    .into_iter()
+                    .flatten()
+                    .rev()
+                    .map(|name| Step::attempt(format!("ifdown --force {name}"))),
+            );
             let [before, after] = [from, to].map(|all| all.interfaces.get(name));
             let is_virtual = [before, after].into_iter().flatten().any(|one| one.kind != Kind::Card);
             if !is_virtual {
@@ -212,7 +230,8 @@ impl Change<'_> {
         }
         names
             .iter()
-            .filter(|name| to.named.contains(*name))
+            .filter_map(|name| to.named.get(name))
+            .flatten()
             .map(|name| step(format!("ifup --force {name}")))
             .collect()
     }
@@ -226,149 +245,9 @@ impl Change<'_> {
         work.steps.extend(self.up(&names, &self.new, Step::run));
         work.undo.splice(0..0, self.down(&names, &self.new, &self.old));
         work.undo.extend(self.up(&names, &self.old, Step::attempt));
-        // What no file says: addresses that were set by hand or by a script.
-        for (name, link) in self
-            .facts
-            .links
-            .iter()
-            .filter(|(name, link)| names.contains(name) && link.is_up && !self.old.named.contains(*name))
-        {
-            work.undo.push(Step::attempt(format!("ip link set dev {name} up")));
-            work.undo.extend(
-                link.addresses
-                    .iter()
-                    .map(|address| Step::attempt(format!("ip address replace {address} dev {name}"))),
-            );
-            work.undo.extend(
-                link.gateways.iter().map(|gateway| {
-                    Step::attempt(format!("ip route replace default via {gateway} dev {name}"))
-                }),
-            );
-        }
-        for (name, link) in self
-            .facts
-            .links
-            .iter()
-            .filter(|(name, _)| !names.contains(name) && !self.old.interfaces.contains_key(*name))
-        {
-            let bridge = link.master.as_ref().filter(|master| {
-                names.contains(master)
-                    && self.facts.links.get(*master).is_some_and(|one| one.kind == "bridge")
-            });
-            work.afterwards.extend(
-                bridge.map(|bridge| Step::attempt(format!("ip link set dev {name} master {bridge}"))),
-            );
-        }
         let gateways = self.wanted.values().flat_map(|one| &one.gateways).copied().map(Witness::Gateway);
         let portals =
             self.site.iscsi.values().flat_map(|san| &san.portals).map(|portal| Witness::Portal(portal.0));
         (work.witnesses, work.restarts) = (gateways.chain(portals).collect(), names);
-    }
-
-    fn judge(&self, work: &Work, findings: &mut Findings) {
-        let Self { site, facts, wanted, .. } = *self;
-        let host = &facts.host;
-        let is_card = |link: &Link| !["bond", "vlan", "bridge"].contains(&link.kind.as_str());
-        for (name, one) in wanted {
-            let line = site.line_of(host, name, "ports");
-            match (&one.kind, facts.links.get(name)) {
-                (Kind::Card, None) => {
-                    let cards = listed(
-                        facts.links.iter().filter(|(_, link)| link.kind.is_empty()).map(|(name, _)| name),
-                    );
-                    findings.error(
-                        line,
-                        host,
-                        format!("there is no card {name}, only {cards}"),
-                        "Correct the name. It can differ by host: ports = { host1 = [...], default = [...] }",
-                    );
-                }
-                (Kind::Card, Some(link)) if !is_card(link) => {
-                    findings.error(
-                        line,
-                        host,
-                        format!("{name} is a {}, not a card", link.kind),
-                        format!("Give it a section [{}.{name}]", link.kind),
-                    );
-                }
-                (Kind::Card, _) => {}
-                (kind, Some(link)) if is_card(link) => findings.error(
-                    line,
-                    host,
-                    format!("{name} is a card, not a {}", kind.word()),
-                    "Choose another name",
-                ),
-                (Kind::Bond(_), _) if one.below.len() < 2 => findings.warning(
-                    line,
-                    host,
-                    format!("{name} has one port, so it survives no failure"),
-                    "Add a second card",
-                ),
-                (Kind::Bridge { stp: true }, _) => findings.warning(
-                    line,
-                    host,
-                    format!("with STP, {name} forwards only 30 s after a VM has arrived"),
-                    "Remove 'stp', unless the bridge is part of a loop",
-                ),
-                _ => {}
-            }
-            let package = match one.kind {
-                Kind::Bond(_) => "ifenslave",
-                Kind::Bridge { .. } => "bridge-utils",
-                _ => continue,
-            };
-            if facts.manager == Manager::Ifupdown && !work.steps.is_empty() {
-                needs_package(facts, package, line, findings);
-            }
-        }
-        self.keeps_the_cluster(work, findings);
-    }
-
-    fn keeps_the_cluster(&self, work: &Work, findings: &mut Findings) {
-        let (facts, after) = (self.facts, &self.new.interfaces);
-        for address in &facts.cluster {
-            let Some(name) = facts.link_with(*address).filter(|name| work.restarts.contains(name)) else {
-                continue;
-            };
-            let is_leased = facts.links[name].leased.iter().any(|cidr| cidr.address == *address);
-            if after
-                .values()
-                .any(|one| one.addresses.iter().any(|cidr| cidr.address == *address) || is_leased && one.dhcp)
-            {
-                continue;
-            }
-            let mut top = name;
-            for _ in 0..after.len() {
-                top = after
-                    .iter()
-                    .find(|(_, upper)| upper.ports().any(|port| port == top))
-                    .map_or(top, |(upper, _)| upper);
-            }
-            let which = if facts.cluster.len() == 1 { "the only link" } else { "a link" };
-            let what = format!(
-                "{name} carries {which} of the cluster, and no interface would have its address {address}"
-            );
-            findings.error(
-                self.site.line_of(&facts.host, top, "address"),
-                &facts.host,
-                what,
-                format!("Give that address to {top}"),
-            );
-        }
-        for (name, link) in facts.links.iter().filter(|(name, _)| work.restarts.contains(name)) {
-            if let Some(gateway) = link
-                .gateways
-                .first()
-                .filter(|_| after.values().all(|one| one.gateways.is_empty() && !one.dhcp))
-            {
-                let fix = format!("Add gateway = \"{gateway}\" to the interface in that network");
-                findings.warning(
-                    self.site.line_of(&facts.host, name, ""),
-                    &facts.host,
-                    format!("the default route by {gateway} would be gone"),
-                    fix,
-                );
-            }
-        }
     }
 }

@@ -13,6 +13,7 @@ pub const FOLDER: &str = "/etc/systemd/network";
 const OWN: &str = "/etc/systemd/network/00-hafen-";
 /// What Hafen sets, unless the site file has a line for it.
 const NO_LOCAL: &str = "LinkLocalAddressing=no";
+const NOT_AWAITED: &str = "RequiredForOnline=no";
 const NO_CARRIER: &str = "ConfigureWithoutCarrier=yes";
 
 type Sections = Vec<(String, Vec<(String, String)>)>;
@@ -133,8 +134,10 @@ pub fn read(facts: &Facts, files: &Files) -> Configured {
             continue;
         };
         let is_own = path.starts_with(OWN);
+        let is_bare = [("Network", "Address"), ("Address", "Address"), ("Network", "DHCP")]
+            .iter()
+            .all(|(section, key)| values(all, section, key).next().is_none());
         found.own.extend(is_own.then(|| name.clone()));
-        found.named.insert(name.clone());
         read_into(
             found.interfaces.entry(name.clone()).or_default(),
             "network",
@@ -143,7 +146,7 @@ pub fn read(facts: &Facts, files: &Files) -> Configured {
                 match (section, key) {
                     ("Network", "Bond" | "Bridge" | "VLAN") => uppers.push((value.to_owned(), name.clone())),
                     ("Network", "Address") | ("Address", "Address") if section == "Network" || count == 1 => {
-                        one.addresses.insert(value.parse().ok()?);
+                        one.add_address(value.parse().ok()?);
                     }
                     ("Network", "Gateway") | ("Route", "Gateway") if section == "Network" || count == 1 => {
                         one.gateways.insert(value.parse().ok()?);
@@ -152,6 +155,7 @@ pub fn read(facts: &Facts, files: &Files) -> Configured {
                         one.dhcp = value == "ipv4" || hafen_cib::values::parse_boolean(value) == Some(true);
                         ["ipv4", "no"].contains(&value).then_some(())?;
                     }
+                    ("Link", _) if is_bare && format!("{key}={value}") == NOT_AWAITED => {}
                     ("Link", "MTUBytes") => one.mtu = Some(value.parse().ok()?),
                     ("Network", _) if [NO_LOCAL, NO_CARRIER].contains(&format!("{key}={value}").as_str()) => {
                     }
@@ -205,7 +209,7 @@ fn network(name: &str, all: &Interfaces) -> String {
     match (one.addresses.is_empty(), one.dhcp) {
         // Corosync cannot start without its address.
         (false, _) => lines.push(NO_CARRIER.to_owned()),
-        (true, false) => lines.push(NO_LOCAL.to_owned()),
+        (true, false) => lines.push(format!("{NO_LOCAL}\n[Link]\n{NOT_AWAITED}")),
         _ => {}
     }
     lines.extend_from_slice(one.lines("network"));

@@ -103,12 +103,16 @@ pub(crate) fn work(site: &Site, facts: &Facts, findings: &mut Findings) -> Work 
             work.reasons.push("LVM does not use lvmlockd".to_owned());
             work.write(change);
         }
+        if facts.active.contains("dlm") && !facts.lockspaces.is_empty() {
+            let what = "systemd has started the DLM, which then does not ask Hafen whether a host is fenced";
+            findings.warning(0, host, what, "After the apply, reboot the hosts one after the other");
+        }
         // Where locks are held, the cluster takes the daemons over as they run.
         let now = if facts.lockspaces.is_empty() { " --now" } else { "" };
         let units: Vec<&str> = LOCK_UNITS.into_iter().filter(|unit| facts.enabled.contains(*unit)).collect();
         if !units.is_empty() {
             work.reasons.push(format!("systemd starts {}, which the cluster must control", listed(&units)));
-            work.steps.push(Step::run(format!("systemctl disable{now} {}", units.join(" "))));
+            work.steps.push(Step::run(format!("systemctl disable --no-reload{now} {}", units.join(" "))));
         }
     }
     work
@@ -171,6 +175,14 @@ pub fn new_groups(site: &Site, facts: &Facts, erase: &[String], findings: &mut F
                     line,
                     host,
                     format!("another disk has a volume group {group}"),
+                    "Choose another name with 'volume_group'",
+                );
+            }
+            _ if facts.folders.contains_key(&pool.folder()) => {
+                findings.error(
+                    line,
+                    host,
+                    format!("{} exists already", pool.folder()),
                     "Choose another name with 'volume_group'",
                 );
             }

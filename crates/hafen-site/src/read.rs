@@ -38,9 +38,10 @@ pub(crate) fn site(text: String) -> Result<Site, Findings> {
             let line = error.span().map_or(0, |span| line_at(&text, span.start));
             let fix = match text.lines().nth(line.saturating_sub(1)).is_some_and(|line| !line.is_ascii()) {
                 true => "Replace the typographic quotes or spaces in this line by plain ones",
-                false => {
-                    "The file is TOML: texts need quotes, as in address = \"10.0.0.{n}/24\", and each name is used once"
+                false if error.message().contains("duplicate") => {
+                    "Each section and each key in it may be given once"
                 }
+                false => "The file is TOML: texts need quotes, as in address = \"10.0.0.{n}/24\"",
             };
             findings.error(line, "", error.message().replace('\n', ", "), fix);
             return Err(findings);

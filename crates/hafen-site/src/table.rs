@@ -43,7 +43,25 @@ impl<'a> Section<'a> {
     pub(crate) fn only(&mut self, known: &[&str]) {
         for (key, _) in self.table.iter().filter(|(key, _)| !known.contains(key)) {
             let line = line_of_key(self.text, self.table, key);
-            self.findings.error(line, "", format!("{} has no key '{key}'", self.title), instead(key, known));
+            self.findings.error(
+                line,
+                "",
+                format!("{} has no key '{key}'", self.title),
+                match key {
+                    "netmask" | "prefix" if known.contains(&"address") => {
+                        "Put the prefix length into the address, as in \"10.0.0.{n}/24\"".to_owned()
+                    }
+                    "slaves" | "bond-slaves" | "bridge_ports" | "bridge-ports"
+                        if known.contains(&"ports") =>
+                    {
+                        "Write ports".to_owned()
+                    }
+                    _ if key.contains('-') && known.contains(&"ifupdown") => {
+                        format!("Pass it on with ifupdown = \"{key} ...\"")
+                    }
+                    _ => instead(key, known),
+                },
+            );
         }
     }
 

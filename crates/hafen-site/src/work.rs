@@ -1,11 +1,13 @@
 //! What one host does in one stage of an apply.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
 
 use crate::FileChange;
+use crate::facts::Link;
 use crate::files::checksum;
 
 /// All hosts finish a stage before the next one is planned: what it finds depends on those before.
@@ -125,6 +127,36 @@ impl Work {
     /// The files that it changes.
     pub fn files(&self) -> impl Iterator<Item = &FileChange> {
         self.steps.iter().filter_map(|step| if let Step::File(change) = step { Some(change) } else { None })
+    }
+
+    /// Adds what no file says, from the host as it is once it has left the cluster: addresses that were set by hand or by a script, and the
+    /// ports of guests that the cluster does not manage.
+    pub fn remember(&mut self, links: &BTreeMap<String, Link>) {
+        for (name, link) in links {
+            if !self.restarts.contains(name) {
+                let is_bridge = |master: &&String| links.get(*master).is_some_and(|one| one.kind == "bridge");
+                let bridge =
+                    link.master.as_ref().filter(|master| self.restarts.contains(master)).filter(is_bridge);
+                let is_guests = link.kind == "tun" || link.kind == "veth" || name.starts_with("vif");
+                self.afterwards.extend(
+                    bridge
+                        .filter(|_| is_guests)
+                        .map(|bridge| Step::attempt(format!("ip link set dev {name} master {bridge}"))),
+                );
+            } else if link.is_up {
+                self.undo.push(Step::attempt(format!("ip link set dev {name} up")));
+                self.undo.extend(
+                    link.addresses
+                        .iter()
+                        .map(|address| Step::attempt(format!("ip address add {address} dev {name}"))),
+                );
+                self.undo.extend(
+                    link.gateways.iter().map(|gateway| {
+                        Step::attempt(format!("ip route add default via {gateway} dev {name}"))
+                    }),
+                );
+            }
+        }
     }
 
     /// By this a host knows that it does what was shown.

@@ -37,6 +37,7 @@ pub(super) fn run(command: SiteCommand) -> anyhow::Result<ExitCode> {
         SiteCommand::Check { file, json } => return check(&host, file.as_deref(), json),
         SiteCommand::Show { history: false } => out!("{}", stored(&site::cluster(&host)?.cib(false)?)?.text),
         SiteCommand::Show { history: true } => {
+            stored(&site::cluster(&host)?.cib(false)?)?;
             let text = |cib: &Cib| Site::stored(cib).ok().flatten().unwrap_or_default().text;
             for (record, before, after) in site::cluster(&host)?.history_of(text)? {
                 outln!(
@@ -54,7 +55,7 @@ pub(super) fn run(command: SiteCommand) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-pub(super) fn stored(cib: &Cib) -> anyhow::Result<Site> {
+fn stored(cib: &Cib) -> anyhow::Result<Site> {
     let missing = || {
         "the cluster has no site file yet. Begin with `hafen site init`, then `hafen site apply`".to_owned()
     };
@@ -107,6 +108,12 @@ fn init(host: &Host, file: &Path) -> anyhow::Result<()> {
         .open(file)
         .and_then(|mut new| new.write_all(found.text.as_bytes()));
     written.with_context(|| file.display().to_string())?;
+    if let Err(findings) = Site::read(found.text.as_bytes()) {
+        out!(
+            "The hosts have settings that a site file refuses. Correct or remove these lines:\n{}",
+            lines(&findings)
+        );
+    }
     outln!("Wrote {}. Edit it, then run `hafen site plan`.", file.display());
     Ok(())
 }
@@ -119,7 +126,8 @@ fn check(host: &Host, file: Option<&Path>, json: bool) -> anyhow::Result<ExitCod
     } else {
         out!("{}", lines(&findings));
         if !findings.has_errors() {
-            outln!("The hosts are as the site file says.");
+            let is_partial = findings.0.iter().any(|one| one.what == site::NOT_CHECKED);
+            outln!("The {}hosts are as the site file says.", if is_partial { "other " } else { "" });
         }
     }
     Ok(if findings.has_errors() { ExitCode::FAILURE } else { ExitCode::SUCCESS })
@@ -135,7 +143,9 @@ fn plan_and_apply(
     let file = change.file.as_deref().or(Some(Path::new(DEFAULT_FILE)).filter(|file| file.exists()));
     let given = file.map(read).transpose()?;
     let mut tell = |text: &str| outln!("{text}");
-    site::await_changes(host, &mut tell)?;
+    if assent.is_some() {
+        site::await_changes(host, &mut tell)?;
+    }
     let mut cluster = site::cluster(host)?;
     let cib = cluster.cib(false)?;
     let site = given.map_or_else(|| stored(&cib), Ok)?;

@@ -3,12 +3,12 @@
 use std::process::ExitCode;
 
 use hafen_setup::site::space;
-use hafen_site::{Space, pools};
+use hafen_site::{Site, Space, pools};
 use serde::Serialize;
 
 use super::setup::this_host;
-use super::site::stored;
 use crate::arguments::{Connection, StorageCommand};
+use crate::exit::WrongInput;
 use crate::target;
 
 #[derive(Serialize)]
@@ -28,7 +28,8 @@ pub(super) fn run(
 ) -> anyhow::Result<ExitCode> {
     let mut cluster = hafen_operations::Cluster::of_daemon(target::connect(connection)?);
     let (cib, told) = (cluster.cib(false)?, hafen_operations::pool_spaces(&cluster.running()?.status()?));
-    let (site, may_measure) = (stored(&cib)?, this_host().is_ok());
+    let (site, may_measure) =
+        (Site::stored(&cib).map_err(WrongInput)?.unwrap_or_default(), this_host().is_ok());
     let rows = site.pools.iter().map(|(name, pool)| {
         // A host in standby has no pools.
         let space = may_measure.then(|| space(pool).ok()).flatten().or(told.get(name).copied());

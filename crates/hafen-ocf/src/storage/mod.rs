@@ -189,6 +189,12 @@ impl Tools {
         Self::needs("dlm_controld", "dlm-controld")?;
         if process("dlm_controld").is_none() {
             self.run("modprobe dlm")?;
+            // dlm_controld gives up on udev after 10 s, which a busy boot can take.
+            let devices =
+                ["dlm-control", "dlm-monitor", "dlm_plock"].map(|name| Path::new("/dev/misc").join(name));
+            self.until("udev does not make the DLM's devices in /dev/misc", || {
+                devices.iter().all(|path| path.exists())
+            })?;
             if !Path::new("/sys/kernel/config/dlm").exists() {
                 self.run("mount -t configfs configfs /sys/kernel/config")?;
             }
@@ -198,9 +204,9 @@ impl Tools {
                 .and_then(|text| text.parse::<CorosyncConf>().ok());
             let protocol = if conf.is_some_and(|conf| conf.links().len() > 1) { "sctp" } else { "tcp" };
             // Hafen itself fences the hosts that it has not seen since the start.
+            proof::configure().map_err(|why| AgentError::new(OcfCode::NotInstalled, why))?;
             self.run(&format!(
-                "dlm_controld --protocol {protocol} --enable_startup_fencing 0 --fence_all {}",
-                proof::PATH
+                "dlm_controld --protocol {protocol} --enable_fencing 1 --enable_startup_fencing 0"
             ))?;
         }
         self.until("dlm_controld does not answer. See `journalctl -t dlm_controld`", || {

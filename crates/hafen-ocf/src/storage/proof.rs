@@ -8,6 +8,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use hafen_client::{Client, SOCKET_PATH};
 use hafen_protocol::client::{FenceOutcome, FenceRecord, Request};
+use hafen_setup::disk;
 
 use crate::deadline::Deadline;
 use crate::program;
@@ -15,10 +16,27 @@ use crate::program;
 /// Its name.
 pub(crate) const NAME: &str = "fence_hafen_dlm";
 /// Where the package has it.
-pub(super) const PATH: &str = "/usr/lib/hafen/fence_hafen_dlm";
+const PATH: &str = "/usr/lib/hafen/fence_hafen_dlm";
+const CONF: &str = "/etc/dlm/dlm.conf";
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// If Hafen sees no reason to fence the host for so long, the DLM asks for it, in seconds.
 const PATIENCE_S: u64 = 30;
+
+/// Names this program in dlm.conf. dlm_controld refuses it on its command line.
+pub(super) fn configure() -> Result<(), String> {
+    let text =
+        disk::read_text_optional(CONF.as_ref()).map_err(|error| error.to_string())?.unwrap_or_default();
+    match text.lines().map(str::trim).find(|line| line.starts_with("fence_all") || line.starts_with("device"))
+    {
+        Some(line) if line.ends_with(PATH) => Ok(()),
+        Some(line) => Err(format!("remove '{line}' from {CONF}: Hafen does the fencing")),
+        None => {
+            let text = format!("{}\nfence_all {PATH}\n", text.trim_end());
+            disk::write_whole(CONF.as_ref(), text.trim_start().as_bytes(), 0o644)
+                .map_err(|error| error.to_string())
+        }
+    }
+}
 
 pub(crate) fn main() -> i32 {
     proven().map_or_else(

@@ -37,7 +37,7 @@ fn await_change(host: &Host, name: &str) -> Result<Option<String>, SetupError> {
     let (waiting, began) = (Waiting::new(name), Instant::now());
     let mut heard = began;
     loop {
-        let doing = match ask(host, name, Question::Progress(None)) {
+        let doing = match ask(host, name, Question::Resume) {
             Ok(Answer::Progress(Phase::Ended(failure))) => return Ok(failure),
             Ok(answer) => {
                 heard = Instant::now();
@@ -156,7 +156,7 @@ impl Apply<'_> {
         match if work.restarts.is_empty() { None } else { await_change(self.host, name)? } {
             Some(failure) => Err(SetupError::state(
                 format!("{name} has its old network again: {failure}"),
-                "Correct the site file or the switch, then run `hafen site apply` again. The hosts after it were not changed",
+                "Correct the cause, then run `hafen site apply` again. The hosts after it were not changed",
             )),
             None => Ok(()),
         }

@@ -105,7 +105,7 @@ fn for_site(site: &Site, facts: &mut Facts) -> Result<(), SetupError> {
         let password = text.trim_start_matches('\u{feff}').lines().next().filter(|line| !line.is_empty());
         facts.passwords.extend(password.map(|password| (path.clone(), password.to_owned())));
     }
-    for path in site.pools.values().filter(|pool| pool.group().is_none()).map(hafen_site::Pool::folder) {
+    for path in site.pools.values().map(hafen_site::Pool::folder) {
         let folder = path.clone();
         let is_empty = in_time(&path, CONNECT_TIMEOUT, move || {
             Ok(fs::read_dir(folder).ok().map(|mut all| all.next().is_none()))

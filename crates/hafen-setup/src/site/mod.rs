@@ -31,6 +31,9 @@ const FACTS_TIMEOUT: Duration = Duration::from_secs(110);
 /// How long it may take for any other answer. A log-in to a portal takes up to two minutes to fail.
 const WORK_TIMEOUT: Duration = Duration::from_secs(900);
 
+/// The finding about a host that does not answer.
+pub const NOT_CHECKED: &str = "it was not checked";
+
 /// What one host asks another about the site.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -41,6 +44,8 @@ pub enum Question {
     Work(Order),
     /// How far is your last change of the network? A host that is named is about to begin one.
     Progress(Option<String>),
+    /// The same, and go on with it if it was interrupted.
+    Resume,
     /// Activate these volumes of a resource beside its source.
     Share(String, Vec<String>),
     /// Deactivate the volumes of a resource, unless they are open.
@@ -84,6 +89,12 @@ fn understood(text: &str) -> Result<Site, SetupError> {
 /// Answers for this host.
 pub(crate) fn answer(host: &Host, question: Question) -> Result<Answer, SetupError> {
     match question {
+        Question::Facts(_) if !matches!(worker::progress(host)?, worker::Phase::Ended(_)) => {
+            Err(SetupError::state(
+                "it is in the middle of a change of its network",
+                "`hafen site apply` takes that to its end",
+            ))
+        }
         Question::Facts(text) => {
             let (host, site) = (host.clone(), text.as_deref().map(understood).transpose()?);
             let limit = FACTS_TIMEOUT - Duration::from_secs(10);
@@ -96,6 +107,7 @@ pub(crate) fn answer(host: &Host, question: Question) -> Result<Answer, SetupErr
             leaver.iter().try_for_each(|name| worker::note_leaver(host, name))?;
             worker::progress(host).map(Answer::Progress)
         }
+        Question::Resume => worker::resume(host).map(Answer::Progress),
         Question::Share(resource, all) => {
             volumes::activate(&resource, &all, volumes::Lock::Shared).map(|()| Answer::Done)
         }
@@ -126,7 +138,7 @@ fn ask(host: &Host, name: &str, question: Question) -> Result<Answer, SetupError
     }
     let timeout = match question {
         Question::Work(_) => WORK_TIMEOUT,
-        Question::Progress(_) => Duration::from_secs(10),
+        Question::Progress(_) | Question::Resume => Duration::from_secs(10),
         _ => FACTS_TIMEOUT,
     };
     let node = host
@@ -196,7 +208,7 @@ pub fn check(host: &Host, site: &Site, cib: &Cib) -> Result<Findings, SetupError
     let survey = Survey::take(host, Some(site))?;
     let mut findings = hafen_site::check(site, &survey.hosts, cib);
     for (name, error) in &survey.silent {
-        findings.warning(0, name, "it was not checked", error.to_string());
+        findings.warning(0, name, NOT_CHECKED, error.to_string());
     }
     for (name, pool) in &site.pools {
         match space(pool) {

@@ -93,9 +93,14 @@ fn launch(host: &Host) -> Result<(), SetupError> {
     Ok(())
 }
 
-/// How far the last change is. One that has lost its worker gets a new one.
+/// How far the last change is.
 pub(super) fn progress(host: &Host) -> Result<Phase, SetupError> {
-    let phase = Record::load(host)?.map_or(Phase::Ended(None), |record| record.phase);
+    Ok(Record::load(host)?.map_or(Phase::Ended(None), |record| record.phase))
+}
+
+/// The same, and a change that has lost its worker gets a new one.
+pub(super) fn resume(host: &Host) -> Result<Phase, SetupError> {
+    let phase = progress(host)?;
     if !matches!(phase, Phase::Ended(_)) && lock_file(host)?.try_lock().is_ok() {
         launch(host)?;
     }
@@ -242,6 +247,7 @@ fn change(host: &Host, record: &mut Record) -> Result<(), SetupError> {
     let witnesses: Vec<Witness> = record.work.witnesses.iter().copied().filter(|one| answers(*one)).collect();
     let ways: Vec<LinkState> = links(host).into_iter().filter(|way| way.connected).collect();
     leave(host, record)?;
+    record.work.remember(&glance(&host.name)?.links);
     record.enter(host, Phase::Changing)?;
     steps::all(host, &record.work.steps)?;
     let (end, wanted) = (Instant::now() + TRIAL, site.hosts.get(&host.name).cloned().unwrap_or_default());

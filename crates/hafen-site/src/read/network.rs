@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use super::Named;
-use crate::finding::listed;
 use crate::interfaces::{BOND_MODES, bond_mode, bottom_up, complete};
 use crate::table::{Section, instead, is_word};
 use crate::{Cidr, Findings, Interface, Interfaces, Kind, Site};
@@ -44,7 +43,9 @@ pub(super) fn read(
     for (host, name, one) in
         site.hosts.iter().flat_map(|(host, all)| all.iter().map(move |(name, one)| (host, name, one)))
     {
-        for address in one.addresses.iter().map(|cidr| cidr.address) {
+        // A bridge without ports is private to its host, and VMs need the same gateway on each.
+        let is_private = matches!(one.kind, Kind::Bridge { .. }) && one.below.is_empty();
+        for address in one.addresses.iter().map(|cidr| cidr.address).filter(|_| !is_private) {
             if let Some((other, its)) = owners.insert(address, (host, name)) {
                 let fix = "Give each host its own number in [hosts], and use it as in \"10.0.0.{n}/24\"";
                 findings.error(
@@ -92,7 +93,7 @@ fn interface(section: &mut Section<'_>, named: &Named<'_>, number: u64) -> Inter
     };
     section.only(&[own, &COMMON].concat());
     if own.contains(&"ports") {
-        one.below = section.words("ports").into_iter().collect();
+        one.below = section.words("ports").into_iter().filter(|port| port != "none").collect();
     }
     for pattern in section.words("address") {
         let address = numbered(&pattern, number).ok_or_else(|| format!("'{pattern}' is not a pattern"));
@@ -105,29 +106,68 @@ fn interface(section: &mut Section<'_>, named: &Named<'_>, number: u64) -> Inter
                     "Choose another one",
                 );
             }
-            Ok(cidr) => drop(one.addresses.insert(cidr)),
+            Ok(cidr) => one.add_address(cidr),
             Err(why) => section.wrong("address", why, "Write it like \"10.0.0.{n}/24\""),
         }
     }
-    for text in section.words("gateway") {
-        match text.parse::<IpAddr>() {
-            Ok(gateway) if one.gateways.iter().any(|other| other.is_ipv4() == gateway.is_ipv4()) => {
-                section.wrong("gateway", "there are two gateways", "Give one for IPv4, and one for IPv6");
-            }
-            Ok(gateway) => drop(one.gateways.insert(gateway)),
-            Err(_) => section.wrong(
-                "gateway",
-                format!("'{text}' is not an IP address"),
-                "Write it like \"10.0.0.1\"",
-            ),
+    one.mtu = section.number("mtu", 576..=65_535).map(|mtu| mtu as u32);
+    passed_on(section, &mut one, number);
+    gateways(section, &mut one);
+    one
+}
+
+fn passed_on(section: &mut Section<'_>, one: &mut Interface, number: u64) {
+    for of in ["ifupdown", "network", "netdev"] {
+        let lines = section.texts(of);
+        if of != "ifupdown" && lines.first().is_some_and(|line| !line.starts_with('[')) {
+            let what = format!("'{of}' is for lines of systemd-networkd's files, and begins with a heading");
+            section.wrong(of, what, r#"Write it like ["[Network]", "DNS=10.0.0.1"], or remove it"#);
+        }
+        for line in lines.iter().filter(|line| !line.is_empty()) {
+            // Other braces are the shell's.
+            let word = |word: &str| {
+                numbered(word, number).filter(|_| !word.contains("${")).unwrap_or_else(|| word.to_owned())
+            };
+            one.pass_on(of, line.split(' ').map(word).collect::<Vec<_>>().join(" "));
         }
     }
-    one.mtu = section.number("mtu", 576..=65_535).map(|mtu| mtu as u32);
-    for of in ["ifupdown", "network", "netdev"] {
-        let lines = section.texts(of).into_iter().filter(|line| !line.is_empty());
-        lines.for_each(|line| one.pass_on(of, line));
+}
+
+fn has_line(one: &Interface, key: &str) -> bool {
+    one.lines("ifupdown").iter().any(|line| line.starts_with(key))
+}
+
+fn gateways(section: &mut Section<'_>, one: &mut Interface) {
+    let is_unread = one.addresses.is_empty() && !one.dhcp && !section.words("address").is_empty();
+    for text in section.words("gateway") {
+        let Ok(gateway) = text.parse::<IpAddr>() else {
+            section.wrong("gateway", format!("'{text}' is not an IP address"), "Write it like \"10.0.0.1\"");
+            continue;
+        };
+        // Hosting providers route single addresses.
+        let is_anywhere = matches!(gateway, IpAddr::V6(address) if address.is_unicast_link_local())
+            || has_line(one, "pointopoint");
+        let is_near = |cidr: &Cidr| {
+            cidr.contains(gateway)
+                || cidr.address.is_ipv4() == gateway.is_ipv4() && (is_anywhere || cidr.is_single())
+        };
+        if one.gateways.iter().any(|other| other.is_ipv4() == gateway.is_ipv4()) {
+            section.wrong("gateway", "there are two gateways", "Give one for IPv4, and one for IPv6");
+        } else if one.addresses.iter().any(|cidr| cidr.address == gateway) {
+            section.wrong(
+                "gateway",
+                format!("the gateway {gateway} is the host's own address"),
+                "Correct the gateway or the address",
+            );
+        } else if !is_unread && !one.addresses.iter().any(is_near) {
+            section.wrong(
+                "gateway",
+                format!("the gateway {gateway} is not in a network of {}", section.title),
+                "Correct the gateway or the address",
+            );
+        }
+        one.gateways.insert(gateway);
     }
-    one
 }
 
 /// A name such as `bond0.30` says it all.
@@ -139,11 +179,13 @@ fn vlan(section: &mut Section<'_>, name: &str, one: &mut Interface) {
     }
     let (on, id) = by_name.clone().unzip();
     let (on, id) = (section.text("on").or(on), section.number("id", 1..=4094).or(id));
-    if by_name.is_some() && by_name != on.clone().zip(id) || id.is_some_and(|id| !(1..=4094).contains(&id)) {
+    if let Some(id) = id.filter(|id| !(1..=4094).contains(id)) {
+        section.wrong("", format!("a VLAN cannot have the id {id}"), "Give one from 1 to 4094");
+    } else if by_name.is_some() && by_name != on.clone().zip(id) {
         section.wrong(
             "",
-            format!("{name} is not the name of that VLAN"),
-            "Name it INTERFACE.ID with an id from 1 to 4094, or without a dot",
+            format!("the name {name} contradicts 'on' or 'id'"),
+            "Remove these, or choose a name without a dot",
         );
     }
     (one.kind, one.below) = (Kind::Vlan(id.unwrap_or(0) as u16), on.into_iter().collect());
@@ -200,23 +242,6 @@ fn judge(site: &Site, host: &str, given: &Interfaces, findings: &mut Findings) {
                 ),
             }
         }
-        for gateway in &one.gateways {
-            let is_local = matches!(gateway, IpAddr::V6(address) if address.is_unicast_link_local());
-            let is_near = |cidr: &Cidr| {
-                cidr.contains(*gateway) && cidr.address != *gateway || is_local && cidr.address.is_ipv6()
-            };
-            if !one.addresses.iter().any(is_near)
-                && (!one.addresses.is_empty()
-                    || !site.lines.contains_key(&format!("{}.{name}.address", one.kind.word()))
-                    || one.dhcp)
-            {
-                wrong(
-                    "gateway",
-                    format!("the gateway {gateway} is not in a network of {name}"),
-                    "Correct the gateway or the address",
-                );
-            }
-        }
         if let Some((own, needed)) =
             given.get(name).and_then(|one| one.mtu).zip(one.mtu).filter(|(own, needed)| own < needed)
         {
@@ -226,16 +251,5 @@ fn judge(site: &Site, host: &str, given: &Interfaces, findings: &mut Findings) {
                 "Remove this line",
             );
         }
-    }
-    let routers = Vec::from_iter(
-        all.iter().filter(|(_, one)| one.gateways.iter().any(IpAddr::is_ipv4)).map(|(name, _)| name),
-    );
-    if let [_, second, ..] = routers[..] {
-        findings.error(
-            site.line_of(host, second, "gateway"),
-            host,
-            format!("{} each have a gateway", listed(&routers)),
-            "Keep one",
-        );
     }
 }

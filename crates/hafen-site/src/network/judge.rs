@@ -1,0 +1,213 @@
+//! What speaks against a change of a host's network.
+
+use std::net::IpAddr;
+
+use super::Change;
+use crate::facts::{Link, Manager};
+use crate::finding::listed;
+use crate::plan::needs_package;
+use crate::{Findings, Interface, Kind, Work};
+
+const IPV6_MTU_MINIMUM: u32 = 1280;
+
+impl Change<'_> {
+    pub(super) fn judge(&self, work: &Work, findings: &mut Findings) {
+        let Self { site, facts, wanted, .. } = *self;
+        let host = &facts.host;
+        let is_card = |link: &Link| !["bond", "vlan", "bridge"].contains(&link.kind.as_str());
+        for (name, one) in wanted {
+            let line = site.line_of(host, name, "ports");
+            match (&one.kind, facts.links.get(name)) {
+                (Kind::Card, None) => {
+                    let cards = listed(
+                        facts
+                            .links
+                            .iter()
+                            .filter(|(_, link)| {
+                                link.kind.is_empty() || link.master.is_none() && is_card(link)
+                            })
+                            .map(|(name, _)| name),
+                    );
+                    findings.error(
+                        line,
+                        host,
+                        format!("there is no card {name}, only {cards}"),
+                        "Correct the name. It can differ by host: ports = { host1 = [...], default = [...] }",
+                    );
+                }
+                (Kind::Card, Some(link)) if !is_card(link) => {
+                    findings.error(
+                        line,
+                        host,
+                        format!("{name} is a {}, not a card", link.kind),
+                        format!("Give it a section [{}.{name}]", link.kind),
+                    );
+                }
+                (Kind::Card, _) => {}
+                (kind, Some(link)) if is_card(link) => findings.error(
+                    line,
+                    host,
+                    format!("{name} is a card, not a {}", kind.word()),
+                    "Choose another name",
+                ),
+                (Kind::Bond(_), _) if one.below.len() < 2 => findings.warning(
+                    line,
+                    host,
+                    format!("{name} has one port, so it survives no failure"),
+                    "Add a second card",
+                ),
+                (Kind::Bridge { stp: true }, _) => findings.warning(
+                    line,
+                    host,
+                    format!("with STP, {name} forwards only 30 s after a VM has arrived"),
+                    "Remove 'stp', unless the bridge is part of a loop",
+                ),
+                (Kind::Bridge { .. }, _) if one.below.len() > 1 => findings.warning(
+                    line,
+                    host,
+                    format!("{name} makes a loop if its ports lead to the same switches"),
+                    "For redundancy, put the cards in a bond",
+                ),
+                _ => {}
+            }
+            if one.mtu.is_some_and(|mtu| mtu < IPV6_MTU_MINIMUM)
+                && one.addresses.iter().any(|cidr| cidr.address.is_ipv6())
+            {
+                findings.error(
+                    site.line_of(host, name, "mtu"),
+                    host,
+                    format!("IPv6 needs an MTU of {IPV6_MTU_MINIMUM}"),
+                    "Raise it",
+                );
+            }
+            let package = match one.kind {
+                Kind::Bond(_) => "ifenslave",
+                Kind::Bridge { .. } => "bridge-utils",
+                _ => continue,
+            };
+            if facts.manager == Manager::Ifupdown && !work.steps.is_empty() {
+                needs_package(facts, package, line, findings);
+            }
+        }
+        self.keeps_the_cluster(work, findings);
+        self.addresses(findings);
+    }
+
+    fn keeps_the_cluster(&self, work: &Work, findings: &mut Findings) {
+        let (facts, after) = (self.facts, &self.new.interfaces);
+        for address in &facts.cluster {
+            let Some(name) = facts.link_with(*address).filter(|name| work.restarts.contains(name)) else {
+                continue;
+            };
+            let is_leased = facts.links[name].leased.iter().any(|cidr| cidr.address == *address);
+            if after
+                .values()
+                .any(|one| one.addresses.iter().any(|cidr| cidr.address == *address) || is_leased && one.dhcp)
+            {
+                continue;
+            }
+            let mut top = name;
+            for _ in 0..after.len() {
+                top = after
+                    .iter()
+                    .find(|(_, upper)| upper.ports().any(|port| port == top))
+                    .map_or(top, |(upper, _)| upper);
+            }
+            let which = if facts.cluster.len() == 1 { "the only link" } else { "a link" };
+            let what = format!(
+                "{name} carries {which} of the cluster, and no interface would have its address {address}"
+            );
+            findings.error(
+                self.site.line_of(&facts.host, top, "address"),
+                &facts.host,
+                what,
+                format!("Give that address to {top}"),
+            );
+        }
+        for (name, link) in facts.links.iter().filter(|(name, _)| work.restarts.contains(name)) {
+            if let Some(gateway) = link
+                .gateways
+                .first()
+                .filter(|_| after.values().all(|one| one.gateways.is_empty() && !one.dhcp))
+            {
+                let fix = format!("Add gateway = \"{gateway}\" to the interface in that network");
+                findings.warning(
+                    self.site.line_of(&facts.host, name, ""),
+                    &facts.host,
+                    format!("the default route by {gateway} would be gone"),
+                    fix,
+                );
+            }
+        }
+    }
+
+    /// Addresses and gateways that collide with others, also with those that the site file does not name.
+    fn addresses(&self, findings: &mut Findings) {
+        let Self { site, facts, wanted, .. } = *self;
+        let (host, all) = (&facts.host, &self.new.interfaces);
+        let gateways = all
+            .values()
+            .map(|one| &one.gateways)
+            .chain(facts.links.values().map(|link| &link.gateways))
+            .flatten();
+        let portals =
+            site.iscsi.values().flat_map(|san| &san.portals).map(|portal| (portal.0.ip(), "a portal"));
+        let taken: Vec<(IpAddr, &str)> =
+            gateways.map(|gateway| (*gateway, "the gateway")).chain(portals).collect();
+        for (name, one) in wanted {
+            let (line, others) =
+                (site.line_of(host, name, "address"), all.iter().filter(|(other, _)| *other != name));
+            for cidr in &one.addresses {
+                if let Some((_, whose)) = taken
+                    .iter()
+                    .find(|(address, _)| *address == cidr.address && facts.link_with(*address).is_none())
+                {
+                    findings.error(
+                        line,
+                        host,
+                        format!("{} is the address of {whose}", cidr.address),
+                        "Choose another one",
+                    );
+                }
+                if let Some((other, _)) = others.clone().find(|(other, its)| {
+                    (*other < name || !wanted.contains_key(*other))
+                        && its.addresses.iter().any(|own| own.contains(cidr.address))
+                }) {
+                    findings.warning(
+                        line,
+                        host,
+                        format!("{name} and {other} are in one network, so the kernel uses only one of them"),
+                        "Give each its own network",
+                    );
+                }
+                let old = facts
+                    .links
+                    .values()
+                    .flat_map(|link| &link.addresses)
+                    .find(|old| old.address == cidr.address && old.prefix < cidr.prefix);
+                if old.is_some() && facts.cluster.contains(&cidr.address) {
+                    findings.warning(
+                        line,
+                        host,
+                        format!("the network of the cluster's link shrinks to /{}", cidr.prefix),
+                        "Check that all hosts are still in it",
+                    );
+                }
+            }
+            let routes = |one: &Interface| {
+                one.gateways.iter().any(IpAddr::is_ipv4)
+                    && one.lines("ifupdown").iter().all(|line| !line.starts_with("metric"))
+            };
+            if let Some((other, _)) = others.clone().find(|(other, its)| {
+                routes(one) && routes(its) && (*other < name || !wanted.contains_key(*other))
+            }) {
+                findings.error(
+                    site.line_of(host, name, "gateway"),
+                    host,
+                    format!("{other} has a default gateway already"),
+                    "Keep one",
+                );
+            }
+        }
+    }
+}
