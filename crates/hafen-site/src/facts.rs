@@ -253,8 +253,7 @@ impl Facts {
     /// The cards below an interface, or itself. The taps of guests are none.
     pub(crate) fn cards_of<'a>(&'a self, name: &'a String) -> BTreeSet<&'a String> {
         let mut found = BTreeSet::from([name]);
-        // Bridge, VLAN, VLAN, bond, card.
-        for _ in 0..5 {
+        for _ in 0..crate::interfaces::LAYERS_MAXIMUM {
             let lower = |upper: &'a String| {
                 let ports = self
                     .links

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+const FINDINGS_MAXIMUM: usize = 100;
+
 /// One thing that is wrong, with its fix.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct Finding {
@@ -50,11 +52,18 @@ impl Findings {
     fn add(&mut self, is_error: bool, line: usize, host: &str, what: String, fix: String) {
         let line = Some(line).filter(|line| *line > 0);
         let hosts = Vec::from_iter(Some(host.to_owned()).filter(|host| !host.is_empty()));
+        let is_dropped = self.is_full() && (!is_error || self.has_errors());
         match self.0.iter_mut().find(|one| one.line == line && one.what == what && one.fix == fix) {
             Some(same) if same.hosts.iter().any(|one| one == host) => {}
             Some(same) => same.hosts.extend(hosts),
+            None if is_dropped => {}
             None => self.0.push(Finding { is_error, line, hosts, what, fix }),
         }
+    }
+
+    /// Whether there are so many that more are not told.
+    pub(crate) fn is_full(&self) -> bool {
+        self.0.len() >= FINDINGS_MAXIMUM
     }
 
     /// Whether one of them is an error.

@@ -10,6 +10,8 @@ pub(crate) const BOND_MODES: [&str; 7] =
     ["balance-rr", "active-backup", "balance-xor", "broadcast", "802.3ad", "balance-tlb", "balance-alb"];
 /// How often a bond looks at its cables, in milliseconds.
 pub(crate) const MIIMON_MS: &str = "100";
+/// So many interfaces can be stacked.
+pub(crate) const LAYERS_MAXIMUM: usize = 8;
 pub(crate) const MTU_DEFAULT: u32 = 1500;
 
 /// The name of a bond's mode, which may be given by its number.
@@ -102,18 +104,16 @@ impl Interface {
 /// Interfaces by name.
 pub type Interfaces = BTreeMap<String, Interface>;
 
-/// The names, each after those below it. A circle ends where it closes.
+/// The names, each after those below it. What is in a circle, or higher than [`LAYERS_MAXIMUM`], is left out.
 pub(crate) fn bottom_up(all: &Interfaces) -> Vec<&String> {
-    let (mut order, mut left): (Vec<&String>, Vec<&String>) = (Vec::new(), all.keys().collect());
-    loop {
-        let is_ready = |name: &&String| all[*name].below.iter().all(|lower| !left.contains(&lower));
-        let (ready, rest): (Vec<&String>, Vec<&String>) = left.iter().copied().partition(is_ready);
-        if ready.is_empty() {
-            return order;
-        }
+    let (mut order, mut left): (Vec<&String>, BTreeSet<&String>) = (Vec::new(), all.keys().collect());
+    for _ in 0..LAYERS_MAXIMUM {
+        let is_ready = |name: &&String| all[*name].below.iter().all(|lower| !left.contains(lower));
+        let (ready, rest): (BTreeSet<&String>, _) = left.iter().copied().partition(is_ready);
         order.extend(ready);
         left = rest;
     }
+    order
 }
 
 /// Adds the cards that are only named as ports, and gives each interface the MTU that those above it need.
@@ -123,7 +123,8 @@ pub(crate) fn complete(all: &mut Interfaces) {
     }
     for name in bottom_up(all).into_iter().rev().cloned().collect::<Vec<_>>() {
         let Interface { below, mtu, .. } = all[&name].clone();
-        for (_, lower) in all.iter_mut().filter(|(name, _)| below.contains(*name)) {
+        for lower in below {
+            let lower = all.entry(lower).or_default();
             lower.mtu = lower.mtu.max(mtu.filter(|mtu| *mtu > MTU_DEFAULT));
         }
     }

@@ -305,16 +305,19 @@ pub fn configure(site: &Site, cib: &mut Cib) -> Result<(), String> {
                 );
                 add(cib, &id, &agent, "", None)?;
             }
-            (PoolKind::Directory { nfs: Some((_, options)), .. }, Some(_)) => {
-                let own = cib.resource(&id).filter(|one| one.instance_attribute("options") != Some(options));
-                if let Some(own) = own.map(|one| one.element().node()) {
-                    cib.set_pair(
-                        own,
-                        "instance_attributes",
-                        &format!("{id}-instance_attributes"),
-                        "options",
-                        options,
-                    );
+            (PoolKind::Directory { nfs: Some((export, options)), .. }, Some(_)) => {
+                for (parameter, value) in [("device", export), ("options", options)] {
+                    let own =
+                        cib.resource(&id).filter(|one| one.instance_attribute(parameter) != Some(value));
+                    if let Some(own) = own.map(|one| one.element().node()) {
+                        cib.set_pair(
+                            own,
+                            "instance_attributes",
+                            &format!("{id}-instance_attributes"),
+                            parameter,
+                            value,
+                        );
+                    }
                 }
             }
             _ => {}

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use toml_edit::{Document, TableLike};
 
-use crate::table::{Section, instead, is_word, line_at, line_of_key};
+use crate::table::{Lines, Section, instead, is_word, line_of_key};
 use crate::{Findings, Site};
 
 const SECTIONS: [&str; 9] = ["hosts", "card", "bond", "vlan", "bridge", "iscsi", "lun", "multipath", "pool"];
@@ -24,18 +24,19 @@ struct Named<'a> {
 }
 
 impl<'a> Named<'a> {
-    fn open(&self, text: &'a str, findings: &'a mut Findings) -> Section<'a> {
+    fn open(&self, lines: &'a Lines, findings: &'a mut Findings) -> Section<'a> {
         let title = format!("[{}.{}]", self.kind, self.name);
-        Section { text, table: self.table, title, line: self.line, host: None, findings }
+        Section { lines, table: self.table, title, line: self.line, host: None, findings }
     }
 }
 
 pub(crate) fn site(text: String) -> Result<Site, Findings> {
     let mut findings = Findings::default();
+    let lines = Lines::of(&text);
     let document = match Document::parse(text.as_str()) {
         Ok(document) => document,
         Err(error) => {
-            let line = error.span().map_or(0, |span| line_at(&text, span.start));
+            let line = error.span().map_or(0, |span| lines.at(span.start));
             let fix = match text.lines().nth(line.saturating_sub(1)).is_some_and(|line| !line.is_ascii()) {
                 true => "Replace the typographic quotes or spaces in this line by plain ones",
                 false if error.message().contains("duplicate") => {
@@ -49,7 +50,7 @@ pub(crate) fn site(text: String) -> Result<Site, Findings> {
     };
     let root = document.as_table();
     let mut site = Site { text: text.clone(), ..Site::default() };
-    let sections = sections(&text, root, &mut findings);
+    let sections = sections(&lines, root, &mut findings);
     if sections.len() > SECTIONS_MAXIMUM {
         findings.error(
             0,
@@ -62,13 +63,13 @@ pub(crate) fn site(text: String) -> Result<Site, Findings> {
     for Named { kind, name, line, table } in &sections {
         site.lines.insert(format!("{kind}.{name}"), *line);
         site.lines.extend(
-            table.iter().map(|(key, _)| (format!("{kind}.{name}.{key}"), line_of_key(&text, *table, key))),
+            table.iter().map(|(key, _)| (format!("{kind}.{name}.{key}"), line_of_key(&lines, *table, key))),
         );
     }
-    site.lines.insert("hosts".to_owned(), line_of_key(&text, root, "hosts"));
-    let numbers = hosts(&text, root, &mut findings);
-    network::read(&mut site, &text, &sections, &numbers, &mut findings);
-    storage::read(&mut site, &text, &sections, &mut findings);
+    site.lines.insert("hosts".to_owned(), line_of_key(&lines, root, "hosts"));
+    let numbers = hosts(&lines, root, &mut findings);
+    network::read(&mut site, &lines, &sections, &numbers, &mut findings);
+    storage::read(&mut site, &lines, &sections, &mut findings);
     for finding in findings.0.iter_mut().filter(|one| one.hosts.len() == numbers.len()) {
         finding.hosts.clear();
     }
@@ -76,10 +77,10 @@ pub(crate) fn site(text: String) -> Result<Site, Findings> {
     if findings.has_errors() { Err(findings) } else { Ok(site) }
 }
 
-fn sections<'a>(text: &str, root: &'a toml_edit::Table, findings: &mut Findings) -> Vec<Named<'a>> {
+fn sections<'a>(lines: &Lines, root: &'a toml_edit::Table, findings: &mut Findings) -> Vec<Named<'a>> {
     let mut all = Vec::new();
     for (kind, item) in root.iter().filter(|(kind, _)| *kind != "hosts") {
-        let line = line_of_key(text, root, kind);
+        let line = line_of_key(lines, root, kind);
         if !SECTIONS.contains(&kind) {
             findings.error(line, "", format!("there is no section '{kind}'"), instead(kind, &SECTIONS));
             continue;
@@ -98,13 +99,13 @@ fn sections<'a>(text: &str, root: &'a toml_edit::Table, findings: &mut Findings)
             // To TOML, [vlan.bond0.30] is a table within a table.
             let is_id = |id: &str| kind == "vlan" && id.parse::<u32>().is_ok();
             let inner = table.iter().filter(|(id, _)| is_id(id)).filter_map(|(id, item)| {
-                let (name, line) = (format!("{name}.{id}"), line_of_key(text, table, id));
+                let (name, line) = (format!("{name}.{id}"), line_of_key(lines, table, id));
                 Some(Named { kind, name, line, table: item.as_table_like()? })
             });
             let before = all.len();
             all.extend(inner.take(SECTIONS_MAXIMUM + 1));
             if all.len() == before {
-                all.push(Named { kind, name: name.to_owned(), line: line_of_key(text, named, name), table });
+                all.push(Named { kind, name: name.to_owned(), line: line_of_key(lines, named, name), table });
             }
             if all.len() > SECTIONS_MAXIMUM {
                 return all;
@@ -127,8 +128,8 @@ fn sections<'a>(text: &str, root: &'a toml_edit::Table, findings: &mut Findings)
 }
 
 /// The number of each host.
-fn hosts(text: &str, root: &toml_edit::Table, findings: &mut Findings) -> BTreeMap<String, u64> {
-    let line = line_of_key(text, root, "hosts");
+fn hosts(lines: &Lines, root: &toml_edit::Table, findings: &mut Findings) -> BTreeMap<String, u64> {
+    let line = line_of_key(lines, root, "hosts");
     let table = root.get("hosts").and_then(toml_edit::Item::as_table_like);
     let Some(table) = table.filter(|table| (1..=HOSTS_MAXIMUM).contains(&table.len())) else {
         let what = format!("the site file needs a section [hosts] with 1 to {HOSTS_MAXIMUM} hosts");
@@ -140,7 +141,7 @@ fn hosts(text: &str, root: &toml_edit::Table, findings: &mut Findings) -> BTreeM
         );
         return BTreeMap::new();
     };
-    let mut section = Section { text, table, title: "[hosts]".to_owned(), line, host: None, findings };
+    let mut section = Section { lines, table, title: "[hosts]".to_owned(), line, host: None, findings };
     let mut numbers = BTreeMap::new();
     for (host, item) in table.iter() {
         if item.is_table_like() {

@@ -7,12 +7,21 @@ use toml_edit::{Item, TableLike, Value};
 use crate::Findings;
 use crate::finding::listed;
 
-pub(crate) fn line_at(text: &str, offset: usize) -> usize {
-    1 + text.bytes().take(offset).filter(|byte| *byte == b'\n').count()
+/// Where the lines of a text end.
+pub(crate) struct Lines(Vec<usize>);
+
+impl Lines {
+    pub(crate) fn of(text: &str) -> Self {
+        Self(text.match_indices('\n').map(|(at, _)| at).collect())
+    }
+
+    pub(crate) fn at(&self, offset: usize) -> usize {
+        1 + self.0.partition_point(|end| *end < offset)
+    }
 }
 
-pub(crate) fn line_of_key(text: &str, table: &dyn TableLike, key: &str) -> usize {
-    table.key(key).and_then(toml_edit::Key::span).map_or(0, |span| line_at(text, span.start))
+pub(crate) fn line_of_key(lines: &Lines, table: &dyn TableLike, key: &str) -> usize {
+    table.key(key).and_then(toml_edit::Key::span).map_or(0, |span| lines.at(span.start))
 }
 
 /// What to do about a word that is not among the known ones.
@@ -24,7 +33,7 @@ pub(crate) fn instead(word: &str, known: &[&str]) -> String {
 }
 
 pub(crate) struct Section<'a> {
-    pub(crate) text: &'a str,
+    pub(crate) lines: &'a Lines,
     pub(crate) table: &'a dyn TableLike,
     /// As in `[bond.bond0]`.
     pub(crate) title: String,
@@ -36,13 +45,16 @@ pub(crate) struct Section<'a> {
 
 impl<'a> Section<'a> {
     pub(crate) fn wrong(&mut self, key: &str, what: impl Into<String>, fix: impl Into<String>) {
-        let line = Some(line_of_key(self.text, self.table, key)).filter(|line| *line > 0);
+        let line = Some(line_of_key(self.lines, self.table, key)).filter(|line| *line > 0);
         self.findings.error(line.unwrap_or(self.line), self.host.map_or("", |(host, _)| host), what, fix);
     }
 
     pub(crate) fn only(&mut self, known: &[&str]) {
         for (key, _) in self.table.iter().filter(|(key, _)| !known.contains(key)) {
-            let line = line_of_key(self.text, self.table, key);
+            if self.findings.is_full() {
+                return;
+            }
+            let line = line_of_key(self.lines, self.table, key);
             self.findings.error(
                 line,
                 "",
@@ -80,7 +92,7 @@ impl<'a> Section<'a> {
         let item = self.table.get(key)?;
         let (Some(by_host), Some((host, all))) = (item.as_table_like(), self.host) else { return Some(item) };
         for (name, _) in by_host.iter().filter(|(name, _)| *name != "default" && !all.contains(name)) {
-            let line = line_of_key(self.text, by_host, name);
+            let line = line_of_key(self.lines, by_host, name);
             self.findings.error(line, "", format!("[hosts] has no '{name}'"), instead(name, all));
         }
         by_host.get(host).or_else(|| by_host.get("default"))

@@ -1,16 +1,19 @@
 //! Enlarging the disk of a guest, whether or not it runs.
 
-use std::fs::OpenOptions;
+use std::fs::{File, OpenOptions};
+use std::os::unix::fs::FileExt;
 use std::process::Command;
 
 use hafen_setup::site::volumes::named;
 use hafen_vm::{Disk, Guest, Hypervisor};
-use serde_json::Value;
 
 use super::files::{real, reserve};
 use super::{deadline, running, volumes};
 use crate::libvirt::admin::virsh;
 use crate::program;
+
+/// Where the header of a qcow2 image has the size that the guest sees.
+const QCOW2_SIZE_OFFSET: u64 = 24;
 
 fn disk<'g>(guest: &'g Guest, target: &str) -> Result<&'g Disk, String> {
     guest
@@ -45,12 +48,14 @@ pub(super) fn size_mib(guest: &Guest, target: &str) -> Result<u64, String> {
         return volumes::size_mib(&volume);
     }
     let (path, format) = image(guest, disk)?;
-    let told = program::run(
-        Command::new("qemu-img").args(["info", "-U", "--output=json", "-f", format, &path]),
-        deadline(),
-    )?;
-    let bytes = serde_json::from_str::<Value>(&told).ok().and_then(|told| told["virtual-size"].as_u64());
-    Ok(bytes.ok_or("qemu-img does not tell the size")?.div_ceil(1 << 20))
+    let bytes = File::open(&path).and_then(|file| {
+        let mut size = [0; 8];
+        match format {
+            "raw" => Ok(file.metadata()?.len()),
+            _ => file.read_exact_at(&mut size, QCOW2_SIZE_OFFSET).map(|()| u64::from_be_bytes(size)),
+        }
+    });
+    Ok(bytes.map_err(|error| format!("cannot read {path}: {error}"))?.div_ceil(1 << 20))
 }
 
 pub(super) fn grow(guest: &Guest, target: &str, mib: u64) -> Result<(), String> {
@@ -73,19 +78,21 @@ pub(super) fn grow(guest: &Guest, target: &str, mib: u64) -> Result<(), String> 
         return Err("Xen cannot enlarge an image while its guest runs. Stop the guest first".to_owned());
     }
     if format == "raw" {
-        let reserved = OpenOptions::new()
+        let enlarge = |file: File| {
+            reserve(&file, file.metadata()?.len(), mib << 20).and_then(|()| file.set_len(mib << 20))
+        };
+        OpenOptions::new()
             .write(true)
             .open(&path)
-            .and_then(|file| reserve(&file, file.metadata()?.len(), mib << 20));
-        reserved.map_err(|error| format!("cannot enlarge {path}: {error}"))?;
-    }
-    if is_told {
-        tell(mib)
-    } else {
-        program::run(
+            .and_then(enlarge)
+            .map_err(|error| format!("cannot enlarge {path}: {error}"))?;
+    } else if !is_told {
+        let resized = program::run(
             Command::new("qemu-img").args(["resize", "-f", format, &path, &format!("{mib}M")]),
             deadline(),
-        )
-        .map(drop)
+        );
+        resized
+            .map_err(|why| format!("qemu-img, of the package qemu-utils, cannot enlarge {path}: {why}"))?;
     }
+    if is_told { tell(mib) } else { Ok(()) }
 }

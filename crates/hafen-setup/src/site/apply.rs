@@ -135,8 +135,12 @@ impl Apply<'_> {
             tell(&format!("{}: {}", self.host.name, group.words));
             steps::all(self.host, &group.work.steps)?;
         }
-        self.configure(|cib| pools::configure(self.site, cib).map(|()| self.site.store(cib)))?;
-        self.await_resources()
+        self.configure(|cib| pools::configure(self.site, cib))?;
+        self.await_resources()?;
+        self.configure(|cib| {
+            self.site.store(cib);
+            Ok(())
+        })
     }
 
     fn order(&self, name: &str, stage: Stage, work: &Work, plan: &Plan) -> Result<(), SetupError> {

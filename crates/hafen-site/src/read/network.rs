@@ -1,11 +1,11 @@
 //! The sections for cards, bonds, VLANs and bridges.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use super::Named;
 use crate::interfaces::{BOND_MODES, bond_mode, bottom_up, complete};
-use crate::table::{Section, instead, is_word};
+use crate::table::{Lines, Section, instead, is_word};
 use crate::{Cidr, Findings, Interface, Interfaces, Kind, Site};
 
 const COMMON: [&str; 7] = ["address", "gateway", "mtu", "hosts", "ifupdown", "network", "netdev"];
@@ -14,7 +14,7 @@ const NAME_LETTERS_MAXIMUM: usize = 15;
 
 pub(super) fn read(
     site: &mut Site,
-    text: &str,
+    lines: &Lines,
     sections: &[Named<'_>],
     numbers: &BTreeMap<String, u64>,
     findings: &mut Findings,
@@ -23,7 +23,7 @@ pub(super) fn read(
     for (host, number) in numbers {
         let mut all = Interfaces::new();
         for named in sections.iter().filter(|one| ["card", "bond", "vlan", "bridge"].contains(&one.kind)) {
-            let mut section = Section { host: Some((host, &names)), ..named.open(text, findings) };
+            let mut section = Section { host: Some((host, &names)), ..named.open(lines, findings) };
             let only = section.words("hosts");
             for name in only.iter().filter(|name| !names.contains(&name.as_str())) {
                 section.wrong("hosts", format!("[hosts] has no '{name}'"), instead(name, &names));
@@ -46,7 +46,7 @@ pub(super) fn read(
         // A bridge without ports is private to its host, and VMs need the same gateway on each.
         let is_private = matches!(one.kind, Kind::Bridge { .. }) && one.below.is_empty();
         for address in one.addresses.iter().map(|cidr| cidr.address).filter(|_| !is_private) {
-            if let Some((other, its)) = owners.insert(address, (host, name)) {
+            if let Some((other, its)) = owners.insert(address, (host, name)).filter(|_| !findings.is_full()) {
                 let fix = "Give each host its own number in [hosts], and use it as in \"10.0.0.{n}/24\"";
                 findings.error(
                     site.line_of(host, name, "address"),
@@ -193,8 +193,11 @@ fn vlan(section: &mut Section<'_>, name: &str, one: &mut Interface) {
 
 fn judge(site: &Site, host: &str, given: &Interfaces, findings: &mut Findings) {
     let all = &site.hosts[host];
-    let (order, mut masters) = (bottom_up(all), BTreeMap::new());
+    let (order, mut masters) = (BTreeSet::from_iter(bottom_up(all)), BTreeMap::new());
     for (name, one) in all {
+        if findings.is_full() {
+            return;
+        }
         let mut wrong = |key: &str, what: String, fix: &str| {
             findings.error(site.line_of(host, name, key), host, what, fix)
         };
@@ -208,7 +211,7 @@ fn judge(site: &Site, host: &str, given: &Interfaces, findings: &mut Findings) {
         if !order.contains(&name) {
             wrong(
                 "ports",
-                format!("{name} is built on itself"),
+                format!("{name} is built on itself, or on too many others"),
                 "Stack them like this: cards, bond, VLAN, bridge",
             );
         }

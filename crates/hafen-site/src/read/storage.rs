@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::Named;
-use crate::table::{Section, instead, is_word};
+use crate::table::{Lines, Section, instead, is_word};
 use crate::{Findings, Iscsi, Lun, Pool, PoolKind, Site};
 
 /// What a `device` section of multipath.conf takes, but for `no_path_retry`: that is Hafen's.
@@ -36,12 +36,12 @@ const WARN_PERCENT_DEFAULT: u64 = 90;
 const SYSTEM_FOLDERS: [&str; 11] =
     ["/", "/boot", "/etc", "/home", "/root", "/run", "/tmp", "/usr", "/var", "/var/lib", "/var/lib/hafen"];
 
-pub(super) fn read(site: &mut Site, text: &str, sections: &[Named<'_>], findings: &mut Findings) {
+pub(super) fn read(site: &mut Site, lines: &Lines, sections: &[Named<'_>], findings: &mut Findings) {
     // Each kind refers to those before it.
     for kind in ["iscsi", "lun", "multipath", "pool"] {
         let mut owners = BTreeMap::new();
         for named in sections.iter().filter(|one| one.kind == kind) {
-            let (name, section) = (named.name.clone(), &mut named.open(text, findings));
+            let (name, section) = (named.name.clone(), &mut named.open(lines, findings));
             let mut claims = Vec::new();
             match kind {
                 "iscsi" => drop(site.iscsi.insert(name, iscsi(section))),

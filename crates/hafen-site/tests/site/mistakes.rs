@@ -64,6 +64,11 @@ fn what_is_too_large_is_refused() {
     has(Site::read(std::io::repeat(b'#')).expect_err("endless"), "larger than 256 KiB");
     let many: String = (0..2000).map(|number| format!("[bridge.b{number}]\n")).collect();
     has(Site::read(format!("{HOSTS}{many}").as_bytes()).expect_err("many"), "more than 1024 sections");
+    let tower: String =
+        (0..1000).map(|number| format!("[vlan.v{}]\non = \"v{number}\"\nid = 1\n", number + 1)).collect();
+    has(Site::read(format!("{HOSTS}{tower}").as_bytes()).expect_err("a tower"), "on too many others");
+    let keys: String = (0..20_000).map(|number| format!("k{number}=1\n")).collect();
+    assert_eq!(Site::read(format!("{HOSTS}[card.eth0]\n{keys}").as_bytes()).expect_err("keys").0.len(), 100);
     assert!(Site::read(format!("a = {}", "[".repeat(100_000)).as_bytes()).is_err());
 }
 
