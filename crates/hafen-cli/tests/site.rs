@@ -124,7 +124,7 @@ fn a_bridge_is_planned_rolled_back_and_applied() {
     );
 
     // The apply is killed while host2 is away.
-    stand.run("host1", "hafen site apply new.toml --yes >/dev/null & echo $! >apply.pid", 0);
+    stand.run("host1", "hafen site apply new.toml --yes >/dev/null 2>&1 & echo $! >apply.pid", 0);
     stand.until(
         "host1",
         "test $(find /run/hafen/site-leavers -newer apply.pid -type f) && kill -9 $(cat apply.pid)",

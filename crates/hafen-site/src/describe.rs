@@ -189,7 +189,7 @@ fn networks(hosts: &[&Facts], numbers: &[i64]) -> String {
 
 /// What one host has is wanted on all.
 fn storage(hosts: &[&Facts], cib: &Cib, found: &mut Description) {
-    let mut sans: BTreeMap<&String, (BTreeSet<_>, Option<&(String, String)>)> = BTreeMap::new();
+    let mut sans: BTreeMap<&String, (BTreeSet<_>, Option<_>)> = BTreeMap::new();
     for facts in hosts {
         for (target, portal, _) in &facts.sessions {
             let (portals, chap) = sans.entry(target).or_default();

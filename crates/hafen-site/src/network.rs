@@ -63,6 +63,9 @@ fn applied(files: &Files, changes: &[FileChange]) -> Files {
     files
 }
 
+/// A manager's changes of its files: for the interfaces that are wanted, and those that are taken over.
+type Writer = fn(&Files, &Interfaces, &BTreeSet<String>) -> Vec<FileChange>;
+
 struct Change<'a> {
     site: &'a Site,
     facts: &'a Facts,
@@ -74,10 +77,7 @@ struct Change<'a> {
 pub(crate) fn work(site: &Site, facts: &Facts, findings: &mut Findings) -> Work {
     let (mut work, host) = (Work::default(), &facts.host);
     let Some(wanted) = site.hosts.get(host) else { return work };
-    let (unit, write): (_, fn(&Files, &Interfaces, &BTreeSet<String>) -> Vec<FileChange>) = match (
-        facts.manager,
-        wanted.keys().next(),
-    ) {
+    let (unit, write): (_, Writer) = match (facts.manager, wanted.keys().next()) {
         (Manager::Ifupdown, _) => ("networking", ifupdown::changes),
         (Manager::Networkd, _) => ("systemd-networkd", networkd::changes),
         (Manager::Other, None) => return work,

@@ -154,11 +154,10 @@ fn ask(host: &Host, name: &str, question: Question) -> Result<Answer, SetupError
     }
 }
 
+type Answers = Vec<(String, Result<Answer, SetupError>)>;
+
 /// Asks all hosts at the same time. This one's answer comes first.
-fn ask_all(
-    host: &Host,
-    question: &Question,
-) -> Result<Vec<(String, Result<Answer, SetupError>)>, SetupError> {
+fn ask_all(host: &Host, question: &Question) -> Result<Answers, SetupError> {
     let others = host.others(&host.corosync_conf()?).into_iter().map(|node| node.name);
     let names: Vec<String> = [host.name.clone()].into_iter().chain(others).collect();
     let answers: Vec<_> = thread::scope(|scope| {
