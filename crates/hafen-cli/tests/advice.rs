@@ -161,8 +161,6 @@ fn every_option_that_a_message_names_exists() {
     for name in ["hafen-cli", "hafen-client", "hafen-daemon", "hafen-node", "hafen-setup"] {
         files(&root().join("crates").join(name).join("src"), &["rs"], &mut sources);
     }
-    // These hold the command lines of LVM and its neighbours, and no advice.
-    sources.retain(|source| !source.ends_with("site/disks.rs") && !source.ends_with("site/space.rs"));
     let (continued, literal) = (Regex::new(r"\\\n\s*"), Regex::new(r#""([^"\n]* [^"\n]*)""#));
     let (continued, literal) = (continued.expect("sound"), literal.expect("sound"));
     let mut wrong = String::new();

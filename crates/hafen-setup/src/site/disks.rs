@@ -10,12 +10,13 @@ use std::path::Path;
 use hafen_site::Portal;
 use hafen_site::facts::{Content, Disk, Facts};
 
-use super::gather::{entries, name_of, output, text};
+use super::gather::{entries, name_of, printed, text};
 
 /// So much of a disk without a signature must be zeros for it to count as empty.
 const HEAD_BYTES: u64 = 4 << 20;
 /// Reads LVM's metadata whether or not lvmlockd runs.
-const UNLOCKED: &str = "--config global/use_lvmlockd=0 --readonly --shared --foreign --noheadings";
+const UNLOCKED: &[&str] =
+    &["--config", "global/use_lvmlockd=0", "--readonly", "--shared", "--foreign", "--noheadings"];
 
 pub(super) fn sessions() -> Vec<(String, Portal, bool)> {
     let session = |path: &Path| {
@@ -51,7 +52,7 @@ pub(super) fn all() -> BTreeMap<String, Disk> {
         {
             disk.map = Some(text(map.join("dm/name")));
             let status = status.get_or_insert_with(|| {
-                output("dmsetup status --target multipath --noflush").unwrap_or_default()
+                printed("dmsetup", &["status", "--target", "multipath", "--noflush"]).unwrap_or_default()
             });
             works &= !status.contains(&format!(" {number} F "));
         }
@@ -63,10 +64,12 @@ pub(super) fn all() -> BTreeMap<String, Disk> {
 /// Adds what takes tools to find out. With `reads`, that includes what is on the disks.
 pub(super) fn look_closer(facts: &mut Facts, reads: bool) {
     let has_maps = facts.disks.values().any(|disk| disk.map.is_some());
-    let ask = |line: &str| has_maps.then(|| output(line)).flatten().unwrap_or_default();
+    let ask = |program: &str, words: &[&str]| {
+        has_maps.then(|| printed(program, words)).flatten().unwrap_or_default()
+    };
     let (queues, counts) = (
-        ask("multipathd show maps raw format %n=%Q"),
-        ask("dmsetup info -c --noheadings --separator = -o name,open"),
+        ask("multipathd", &["show", "maps", "raw", "format", "%n=%Q"]),
+        ask("dmsetup", &["info", "-c", "--noheadings", "--separator", "=", "-o", "name,open"]),
     );
     // I/O on a device without paths would wait, and LVM reads all devices.
     let reads = reads && facts.disks.values().all(|disk| disk.map.is_none() || disk.live_paths() > 0);
@@ -86,7 +89,7 @@ pub(super) fn look_closer(facts: &mut Facts, reads: bool) {
         disk.content = device.filter(|_| reads).and_then(|device| content(&device));
     }
     if reads && !facts.disks.is_empty() {
-        facts.groups = output(&format!("vgs {UNLOCKED} -o vg_name"))
+        facts.groups = printed("vgs", &[UNLOCKED, &["-o", "vg_name"]].concat())
             .unwrap_or_default()
             .split_whitespace()
             .map(str::to_owned)
@@ -104,12 +107,14 @@ fn is_claimed(device: &str) -> bool {
 fn content(device: &str) -> Option<Content> {
     let mut head = Vec::new();
     File::open(device).ok()?.take(HEAD_BYTES).read_to_end(&mut head).ok()?;
-    let signatures = output(&format!("wipefs --no-act --noheadings --output TYPE {device}"))?;
+    let signatures = printed("wipefs", &["--no-act", "--noheadings", "--output", "TYPE", device])?;
     Some(match signatures.split_whitespace().next() {
         Some("LVM2_member") => {
-            let found =
-                output(&format!("pvs {UNLOCKED} --devices {device} -o vg_name,vg_lock_type {device}"))
-                    .unwrap_or_default();
+            let found = printed(
+                "pvs",
+                &[UNLOCKED, &["--devices", device, "-o", "vg_name,vg_lock_type", device]].concat(),
+            )
+            .unwrap_or_default();
             match found.split_whitespace().collect::<Vec<_>>()[..] {
                 [] => Content::Other("a physical volume of LVM".to_owned()),
                 [group, ref lock @ ..] => Content::Group(group.to_owned(), lock == ["dlm"]),

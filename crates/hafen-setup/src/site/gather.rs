@@ -19,10 +19,15 @@ pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 /// So many files of a network manager are read.
 const FILES_MAXIMUM: usize = 2000;
 
-/// What a program prints, if it succeeds. None of the words of `line` has a space.
+/// What a program prints, if it succeeds.
+pub(super) fn printed(program: &str, arguments: &[&str]) -> Option<String> {
+    services::output(Path::new(program), arguments, TOOL_TIMEOUT).ok()
+}
+
+/// The same for a line, none of whose words has a space.
 pub(super) fn output(line: &str) -> Option<String> {
     let words: Vec<&str> = line.split(' ').collect();
-    services::output(Path::new(words[0]), &words[1..], TOOL_TIMEOUT).ok()
+    printed(words[0], &words[1..])
 }
 
 /// The entries of a folder, in order.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use hafen_site::{Pool, PoolKind, Space};
 
-use super::gather::{lockspaces, mounts, output};
+use super::gather::{lockspaces, mounts, printed};
 use crate::services::in_time;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -20,7 +20,10 @@ fn measure(kind: &PoolKind) -> Option<Space> {
     match kind {
         PoolKind::Lvm { group, .. } => {
             lockspaces().get(&format!("lvm_{group}"))?;
-            let text = output(&format!("vgs --noheadings --nosuffix --units b -o vg_size,vg_free {group}"))?;
+            let text = printed(
+                "vgs",
+                &["--noheadings", "--nosuffix", "--units", "b", "-o", "vg_size,vg_free", group],
+            )?;
             let mut sizes =
                 text.split_whitespace().filter_map(|bytes| Some(bytes.parse::<u64>().ok()? >> 20));
             Some(Space { size_mib: sizes.next()?, free_mib: sizes.next()? })
