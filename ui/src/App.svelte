@@ -8,6 +8,12 @@
   import { duration } from './model/format';
   import Board from './pages/Board.svelte';
   import Changes from './pages/Changes.svelte';
+  import Checks from './pages/Checks.svelte';
+  import Config from './pages/Config.svelte';
+  import Create from './pages/Create.svelte';
+  import Guest from './pages/Guest.svelte';
+  import Import from './pages/Import.svelte';
+  import Site from './pages/Site.svelte';
   import Fence from './pages/Fence.svelte';
   import History from './pages/History.svelte';
   import HostPage from './pages/Host.svelte';
@@ -28,7 +34,7 @@
 
   const view = $derived(cluster.view);
   const page = $derived(desk.route.page);
-  const hasTree = $derived(page === 'resource' || page === 'host');
+  const hasTree = $derived(['resource', 'host', 'config', 'edit', 'new', 'guest'].includes(page));
 
   api
     .session()
@@ -73,6 +79,12 @@
       changes: 'Your changes',
       history: 'History',
       login: 'Log in',
+      config: 'Configuration',
+      new: 'Configuration',
+      create: 'New machine',
+      import: 'Import machines',
+      site: 'Site',
+      checks: 'Checks',
     };
     const head = route.page === 'fence' ? `Is ${route.name} off?` : 'name' in route ? route.name : heads[page];
     const text = head ? `${head} – ${name}` : name;
@@ -100,11 +112,23 @@
         {:else if desk.route.page === 'host'}
           {#key desk.route.name}<HostPage {view} name={desk.route.name} />{/key}
         {:else if desk.route.page === 'fence'}
-          {#key desk.route.name}<Fence {view} name={desk.route.name} />{/key}
+          {#key desk.route.name}<Fence {view} name={desk.route.name} isDrill={desk.route.isDrill} />{/key}
         {:else if page === 'changes'}
           <Changes />
-        {:else if page === 'history'}
-          <History />
+        {:else if desk.route.page === 'history'}
+          <History {view} route={desk.route} />
+        {:else if desk.route.page === 'config' || desk.route.page === 'edit' || desk.route.page === 'new'}
+          {#key desk.route}<Config {view} route={desk.route} />{/key}
+        {:else if desk.route.page === 'guest'}
+          {#key desk.route.name}<Guest name={desk.route.name} />{/key}
+        {:else if desk.route.page === 'import'}
+          <Import given={desk.route.names} />
+        {:else if page === 'create'}
+          <Create />
+        {:else if page === 'site'}
+          <Site {view} />
+        {:else if page === 'checks'}
+          <Checks {view} />
         {:else}
           <h1>There is no such page</h1>
           <p><a href="/">To the board</a></p>

@@ -11,6 +11,7 @@ import type {
   Proposal,
   Prospect,
   Refusal,
+  Schemas,
   SharedPlace,
 } from './model/types';
 
@@ -51,6 +52,7 @@ export interface Proposed {
   settled?: readonly string[];
   seen?: string;
   stops?: number;
+  force?: boolean;
 }
 
 export const api = {
@@ -64,15 +66,36 @@ export const api = {
   prospect: (id: string, host: string) => ask<Prospect>(`resources/${name(id)}/hosts/${name(host)}`),
   acknowledge: (id: string) => ask<undefined>(`resources/${name(id)}/acknowledge`, {}),
   evidence: (host: string) => ask<Evidence>(`hosts/${name(host)}`),
-  askDevices: (host: string) =>
-    ask<{ device: string; by: string; succeeded: boolean; answer: string }[]>(`hosts/${name(host)}/ask-devices`, {}),
+  askDevices: (host: string) => ask<Schemas['DeviceAnswer'][]>(`hosts/${name(host)}/ask-devices`, {}),
   confirmOff: (host: string, typed: string, how: string, asks: string | null) =>
     ask<{ text: string }>(`hosts/${name(host)}/confirm-off`, { typed, how, asks }),
-  fence: (host: string, typed: string, off: boolean) =>
-    ask<{ text: string }>(`hosts/${name(host)}/fence`, { typed, off }),
+  fence: (host: string, typed: string, off: boolean, drill: boolean) =>
+    ask<{ text: string }>(`hosts/${name(host)}/fence`, { typed, off, drill }),
   forgetFencings: (host: string) => ask<undefined>(`hosts/${name(host)}/forget-fencings`, {}),
   consider: (proposed: Proposed) => ask<Outcome>('proposals/consider', proposed),
   nextFailure: (proposed: Proposed) => ask<NextFailure>('proposals/next-failure', proposed),
   apply: (proposed: Proposed) => ask<Applied>('proposals/apply', proposed),
   history: () => ask<Change[]>('history'),
+  difference: (version: string) => ask<Schemas['Difference']>(`history/${name(version)}`),
+  events: (host: string) => ask<Schemas['Log']>(`events${host ? `?host=${name(host)}` : ''}`),
+  plan: (host: string, number: number, at: number, lost: string) =>
+    ask<Schemas['PastPlan']>(`hosts/${name(host)}/plans/${number}?at=${at}${lost ? `&lost=${name(lost)}` : ''}`),
+  configuration: (proposals: readonly Proposal[]) => ask<Schemas['Configuration']>('configuration', { proposals }),
+  complete: (text: string) => ask<Schemas['Completion']>('configuration/complete', { text }),
+  vocabulary: () => ask<Schemas['Vocabulary']>('agents'),
+  agent: (agent: string) => ask<Schemas['Agent']>(`agents/${name(agent)}`),
+  supplies: () => ask<Schemas['Supplies']>('supplies'),
+  definition: (id: string) => ask<Schemas['Definition']>(`resources/${name(id)}/definition`),
+  considerGuest: (wished: Schemas['Wished']) => ask<Schemas['GuestPreview']>('guests/consider', wished),
+  applyGuest: (wished: Schemas['Wished']) => ask<Schemas['Job']>('guests/apply', wished),
+  job: (number: number) => ask<Schemas['Job']>(`jobs/${number}`),
+  site: () => ask<Schemas['SiteView']>('site'),
+  siteFile: () => ask<Schemas['SiteFile']>('site/file'),
+  planSite: (wish: Schemas['SiteWish']) => ask<Schemas['SiteOutput']>('site/plan', wish),
+  applySite: (wish: Schemas['SiteWish']) => ask<Schemas['SiteOutput']>('site/apply', wish),
+  siteProgress: () => ask<Schemas['SiteOutput'] | undefined>('site/apply'),
+  findings: () => ask<Schemas['Finding'][]>('checks/findings'),
+  capacity: () => ask<Schemas['CapacityView']>('checks/capacity'),
+  recovery: () => ask<Schemas['Recovery'][]>('checks/recovery'),
+  testDevices: () => ask<Schemas['DeviceAnswer'][]>('checks/devices', {}),
 };

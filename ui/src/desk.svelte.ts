@@ -3,7 +3,7 @@ import { api, ApiError } from './api';
 import { cluster } from './cluster.svelte';
 import type { Item, Kind } from './model/menu';
 import { route, type Route } from './model/route';
-import { EMPTY, add, opposite, read, type Draft } from './model/tray';
+import { EMPTY, add, opposite, read, written, type Draft } from './model/tray';
 import type { AboutConsole, Conflict, Outcome, Proposal } from './model/types';
 
 const THEME = 'hafen-theme';
@@ -52,11 +52,11 @@ class Desk {
     document.documentElement.dataset['theme'] = theme;
   }
 
-  go(address: string, replace = false): void {
+  go(address: string, replace = false, toTop = true): void {
     history[replace ? 'replaceState' : 'pushState'](null, '', address);
     this.route = route(location.href);
     this.menu = this.dialog = null;
-    scrollTo(0, 0);
+    if (toTop) scrollTo(0, 0);
   }
 
   turnTheme(): void {
@@ -110,18 +110,28 @@ class Desk {
 
   /** The same page at another host, with the same changes. */
   at(url: string): string {
-    const given = this.draft.proposals.length ? GIVEN + encodeURIComponent(JSON.stringify(this.draft)) : '';
+    const given = this.draft.proposals.length ? GIVEN + encodeURIComponent(written(this.draft)) : '';
     return url.replace(/\/$/, '') + location.pathname + location.search + given;
   }
 
   #keep(): void {
-    if (this.draft.proposals.length) localStorage.setItem(this.#key(), JSON.stringify(this.draft));
+    if (this.draft.proposals.length) localStorage.setItem(this.#key(), written(this.draft));
     else localStorage.removeItem(this.#key());
   }
 
   /** Puts changes to the others. */
   propose(...added: Proposal[]): void {
     this.#set(add(this.draft.proposals, ...added));
+  }
+
+  /** The same for a change that was thought of with an earlier version: what others have changed since is not overwritten. */
+  proposeSince(version: string, added: Proposal): void {
+    this.draft = { ...this.draft, since: this.draft.since ?? version };
+    this.propose(added);
+  }
+
+  exchange(old: Proposal, other: Proposal): void {
+    this.#set(this.draft.proposals.map((one) => (one === old ? other : one)));
   }
 
   /** Does what an item of a menu says. */
@@ -181,13 +191,13 @@ class Desk {
   }
 
   /** Makes the changes. `stops`: how many resources they stop, in the words of who applies them. */
-  async apply(stops?: number): Promise<void> {
+  async apply(stops?: number, force = false): Promise<void> {
     const { outcome, draft } = this;
     if (!outcome || this.isApplying || cluster.isCutOff) return;
     this.isApplying = true;
     try {
       const said = stops === undefined ? {} : { stops };
-      const { version, left, outcome: made } = await api.apply({ ...draft, seen: outcome.seen, ...said });
+      const { version, left, outcome: made } = await api.apply({ ...draft, seen: outcome.seen, force, ...said });
       // What was put to them meanwhile stays.
       const rest = this.draft.proposals.filter((one) => !draft.proposals.includes(one));
       this.#set(rest);

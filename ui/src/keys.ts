@@ -2,7 +2,7 @@
 import { tick } from 'svelte';
 
 import { desk } from './desk.svelte';
-import { toConsole, toMove, toResource } from './model/route';
+import { toConsole, toEdit, toMove, toResource } from './model/route';
 import { selection } from './selection.svelte';
 
 export const KEYS: readonly [string, string][] = [
@@ -10,6 +10,7 @@ export const KEYS: readonly [string, string][] = [
   ['W', 'why is it here'],
   ['C', 'its console'],
   ['M', 'move: ← → choose the host, Enter takes it, Esc leaves it'],
+  ['E', 'edit it'],
   ['Space', 'select it; with Shift, all from the last one to it'],
   ['Shift F10', 'all that can be done with it'],
   ['!', 'the next thing that is wrong'],
@@ -93,6 +94,7 @@ export function onKey(event: KeyboardEvent): void {
 const ROW_KEYS: Record<string, (name: string) => void> = {
   w: (name) => desk.go(toResource(name)),
   c: (name) => desk.go(toConsole(name)),
+  e: (name) => desk.go(toEdit(name)),
   m: (name) => desk.go(toMove(...selection.with(name))),
 };
 

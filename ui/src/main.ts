@@ -4,6 +4,8 @@ import './styles/frame.css';
 import './styles/board.css';
 import './styles/list.css';
 import './styles/pages.css';
+import './styles/forms.css';
+import './styles/history.css';
 import './styles/phone.css';
 
 import { mount } from 'svelte';

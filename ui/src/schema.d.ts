@@ -21,6 +21,108 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/agents": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The agents of this host, and the options of the cluster and of resources. */
+        get: operations["vocabulary"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/agents/{name}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The metadata of an agent of this host. A fence agent also has the cluster's own parameters for devices. */
+        get: operations["agent"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/checks/capacity": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** As `hafen capacity`. */
+        get: operations["capacity"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/checks/devices": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Asks all fence devices whether they work, as `hafen fence drill` does. Nothing is switched. */
+        post: operations["devices"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/checks/findings": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The findings of `hafen check --no-fencing` on this host. */
+        get: operations["findings"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/checks/recovery": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** As `hafen budget`, with the last fencing of each host. */
+        get: operations["recoveries"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/cluster": {
         parameters: {
             query?: never;
@@ -58,6 +160,91 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/configuration": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** The configuration as it would be with these changes. */
+        post: operations["configuration"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/configuration/complete": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** The words that can follow a text, as the crm shell offers them. */
+        post: operations["complete"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/events": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The last 4,096 events of a host, without routine. By default that is the coordinator, which also has the plans. */
+        get: operations["events"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/guests/apply": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Begins to carry a wish out, if it still leads to what was `seen`. */
+        post: operations["apply_guest"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/guests/consider": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Asks all hosts about a wish. Nothing is changed. */
+        post: operations["consider_guest"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/history": {
         parameters: {
             query?: never;
@@ -67,6 +254,23 @@ export interface paths {
         };
         /** The last changes of the configuration, the newest first. */
         get: operations["history"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/history/{version}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The configuration before and after the change that led to a version. */
+        get: operations["difference"];
         put?: never;
         post?: never;
         delete?: never;
@@ -154,6 +358,40 @@ export interface paths {
         put?: never;
         /** Takes the ended fencings of a host from the list of problems. */
         post: operations["forget_fencings"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/hosts/{host}/plans/{number}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** A transition that a host planned at the time `at` (milliseconds). Each host keeps the last 100. */
+        get: operations["plan"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/jobs/{number}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** How far a job of this user is. */
+        get: operations["job"];
+        put?: never;
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -333,6 +571,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/resources/{id}/definition": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The definition that the cluster keeps of a machine. */
+        get: operations["definition"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/v1/resources/{id}/hosts": {
         parameters: {
             query?: never;
@@ -384,6 +639,92 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/v1/site": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The interfaces and LUNs of all hosts, and their drift. */
+        get: operations["site"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/site/apply": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The output of the last apply that this console has begun; `null` if there was none. */
+        get: operations["progress"];
+        put?: never;
+        /** Begins to apply a site file, if its plan is still the one that was `seen`. That goes on without the console. */
+        post: operations["apply_site"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/site/file": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The stored site file. If there is none, one is made from what the hosts have. */
+        get: operations["file"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/site/plan": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** What a site file would change, or its mistakes. */
+        post: operations["plan_site"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/api/v1/supplies": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** The pools and bridges of the site file. */
+        get: operations["supplies"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
 }
 export type webhooks = Record<string, never>;
 export interface components {
@@ -417,6 +758,22 @@ export interface components {
             /** @description The consoles of the other hosts. */
             others: components["schemas"]["OtherConsole"][];
         };
+        /** @description An operation of an agent, with the times that it advises. */
+        ActionView: {
+            /** Format: int64 */
+            interval_ms?: number | null;
+            name: string;
+            role?: string | null;
+            /** Format: int64 */
+            timeout_ms?: number | null;
+        };
+        /** @description What an agent says about itself. */
+        Agent: {
+            about: string;
+            actions: components["schemas"]["ActionView"][];
+            help: string;
+            parameters: components["schemas"]["Field"][];
+        };
         /** @description What was made. */
         Applied: {
             /** @description What could not be done beside the change of the configuration. */
@@ -424,6 +781,17 @@ export interface components {
             outcome: components["schemas"]["Outcome"];
             /** @description The version of the configuration that it led to, to undo it; nothing where that did not change. */
             version?: string | null;
+        };
+        /** @description A word, and what it means. */
+        Candidate: {
+            about: string;
+            text: string;
+        };
+        /** @description Whether all machines have a place after the loss of hosts. */
+        CapacityView: {
+            findings: components["schemas"]["Finding"][];
+            hosts: components["schemas"]["LoadView"][];
+            hosts_lost: number;
         };
         /** @description A change that was made. */
         ChangeView: {
@@ -444,6 +812,18 @@ export interface components {
             command?: string | null;
             words: string;
         };
+        /** @description What can stand at the cursor. */
+        Completion: {
+            /** @description The end of the text that a word takes the place of. */
+            begun: string;
+            words: components["schemas"]["Candidate"][];
+        };
+        /** @description The configuration, with secrets as `******`. In an edited text that means: as it is. */
+        Configuration: {
+            /** @description In the crm language. */
+            text: string;
+            version: string;
+        };
         /** @description An object that two have changed. */
         ConflictView: {
             /** @description Its element. */
@@ -456,14 +836,41 @@ export interface components {
             /** @description As somebody else has made it, in the crm language; nothing: it is gone. */
             theirs?: string | null;
         };
+        /** @description What a machine starts from. */
+        Definition: {
+            /** Format: int64 */
+            cpus: number;
+            digest: string;
+            /** @description Its own disks: the name in the guest, and the path. */
+            disks: components["schemas"]["DiskView"][];
+            /** Format: int64 */
+            max_memory_mib: number;
+            /** Format: int64 */
+            memory_mib: number;
+            text: string;
+        };
         /** @description What a fence device answered. */
         DeviceAnswer: {
             answer: string;
             by: string;
             device: string;
             succeeded: boolean;
+            /** @description The host that it was asked about. */
+            target?: string | null;
             /** Format: int64 */
             took_ms: number;
+            /** @description Some devices cannot be asked from this host. */
+            was_tried: boolean;
+        };
+        /** @description What a change did. */
+        Difference: {
+            /** @description A unified diff of the configuration in the crm language, of the site file, and of the machines' definitions. */
+            diff: string;
+        };
+        /** @description A disk of a machine. */
+        DiskView: {
+            name: string;
+            path: string;
         };
         /** @description What the cluster knows of a host. */
         Evidence: {
@@ -504,10 +911,19 @@ export interface components {
         };
         /** @description Cutting a host's power. */
         FenceOrder: {
+            /** @description It is a drill: the devices are asked first, and nothing is switched unless they all answer. */
+            drill?: boolean;
             /** @description It stays off. */
             off?: boolean;
             /** @description The host's name, typed. */
             typed: string;
+        };
+        /** @description A fencing. */
+        Fenced: {
+            /** Format: int64 */
+            began_ms: number;
+            succeeded: boolean;
+            text: string;
         };
         /** @description A fencing, or a person's word. */
         FencingView: {
@@ -516,6 +932,50 @@ export interface components {
             text: string;
             /** @description What the devices answered. */
             tried: string[];
+        };
+        /** @description A parameter or an option. */
+        Field: {
+            about: string;
+            choices: string[];
+            default?: string | null;
+            help: string;
+            /** @description It is shown only where it is set: it is deprecated, or the cluster sets it. */
+            is_hidden: boolean;
+            is_required: boolean;
+            is_secret: boolean;
+            /** @description `string`, `integer`, `boolean`, `time`, `select`, … */
+            kind: string;
+            name: string;
+        };
+        /** @description A line of `hafen check`. */
+        Finding: {
+            fix: string;
+            /** @description `ok`, `advice`, `warning` or `error`. */
+            level: string;
+            topic: string;
+            what: string;
+        };
+        /** @description What a wish leads to. */
+        GuestPreview: {
+            next_failure?: null | components["schemas"]["NextFailure"];
+            outcome?: null | components["schemas"]["Outcome"];
+            /** @description The guests that an import leaves out, with the reasons. */
+            refused: string[];
+            seen: string;
+            /** @description What will be done; empty if there is nothing to do. */
+            steps: string[];
+        };
+        /** @description An event, and what it belongs to. */
+        Happening: components["schemas"]["PastView"] & {
+            has_failed: boolean;
+            operation?: string | null;
+            /**
+             * Format: int64
+             * @description The number of its first cause; its own if it has none.
+             */
+            story: number;
+            /** Format: int64 */
+            transition?: number | null;
         };
         /** @description A host. */
         HostView: {
@@ -536,6 +996,28 @@ export interface components {
             state: string;
             /** Format: int64 */
             up_seconds?: number | null;
+        };
+        /** @description A card, bond, VLAN or bridge. */
+        InterfaceView: {
+            addresses: string[];
+            has_carrier: boolean;
+            is_up: boolean;
+            /** @description As the kernel says it; empty for a card. */
+            kind: string;
+            /** @description The bond or bridge that it is a port of. */
+            master?: string | null;
+            /** Format: int32 */
+            mtu: number;
+            name: string;
+        };
+        /** @description How far a job is. */
+        Job: {
+            /** @description Why it has failed, or what went wrong beside its success. */
+            notes: string[];
+            /** Format: int64 */
+            number: number;
+            /** @description None while it runs. */
+            succeeded?: boolean | null;
         };
         /**
          * @description What happens, in the order in which it is told.
@@ -565,9 +1047,35 @@ export interface components {
             /** Format: int32 */
             link: number;
         };
+        /** @description What the machines of a host are given, and what it has. */
+        LoadView: {
+            /** Format: int64 */
+            cpus: number;
+            host: string;
+            /** Format: int64 */
+            memory_mib: number;
+            /** Format: int64 */
+            total_cpus?: number | null;
+            /** Format: int64 */
+            total_memory_mib?: number | null;
+        };
+        /** @description A host's event log, the oldest first. */
+        Log: {
+            events: components["schemas"]["Happening"][];
+            host: string;
+        };
         LogIn: {
             password: string;
             user: string;
+        };
+        /** @description A disk of a SAN. */
+        LunView: {
+            /** Format: int64 */
+            mib: number;
+            /** @description Its multipath device, or else its WWID. */
+            name: string;
+            paths: number;
+            working_paths: number;
         };
         /** @description A virtual machine. */
         MachineView: {
@@ -601,6 +1109,32 @@ export interface components {
              * @description What it uses.
              */
             used_mib?: number | null;
+            in_maintenance?: boolean | null;
+        };
+        /** @description A disk that exists has a `path`. A new one has a `size`. */
+        NewDisk: {
+            path?: string | null;
+            pool?: string | null;
+            size?: string | null;
+        };
+        /** @description A new machine. */
+        NewMachine: {
+            append?: string | null;
+            bridges: string[];
+            /** Format: int64 */
+            cpus: number;
+            disks: components["schemas"]["NewDisk"][];
+            /** @description For new disks that are in no pool. */
+            folder?: string | null;
+            initrd?: string | null;
+            is_stopped: boolean;
+            iso?: string | null;
+            kernel?: string | null;
+            max_memory?: string | null;
+            memory: string;
+            name: string;
+            /** Format: int32 */
+            priority?: number | null;
         };
         /** @description What the next failure would mean. */
         NextFailure: {
@@ -617,6 +1151,8 @@ export interface components {
         Outcome: {
             /** @description The changes, in their order. */
             changes: components["schemas"]["ChangeWords"][];
+            /** @description What the crm shell would refuse to commit without force. */
+            errors: string[];
             /** @description Whether something that runs is interrupted. */
             interrupts: boolean;
             /** @description What interrupts comes first. */
@@ -628,6 +1164,14 @@ export interface components {
             /** @description The version of the configuration that it was found with. */
             version: string;
         };
+        /** @description A part of the time. */
+        PartOfRecovery: {
+            /** Format: int64 */
+            duration_ms: number;
+            /** @description It was measured, and is not only what a timeout allows. */
+            is_seen: boolean;
+            what: string;
+        };
         /** @description One primitive. */
         PartView: {
             because: string[];
@@ -637,6 +1181,19 @@ export interface components {
             planned_on?: string | null;
             resource: string;
             running_on: string[];
+        };
+        /** @description A transition, planned again from its saved input. */
+        PastPlan: {
+            /** @description The configuration then, in the crm language. */
+            configuration: string;
+            /** @description What would have become of the resources if the host `lost` had failed then. */
+            fate: components["schemas"]["FateView"][];
+            /** @description Whether more than half of the hosts would have been left. */
+            keeps_majority: boolean;
+            /** @description How many more steps there are. */
+            more: number;
+            /** @description Without monitors and notifications. */
+            steps: components["schemas"]["PlanStep"][];
         };
         /** @description Something that happened. */
         PastView: {
@@ -659,6 +1216,29 @@ export interface components {
             /** @description What keeps it from there; empty: nothing. */
             obstacles: string[];
             runs_here: boolean;
+        };
+        /** @description A step of a plan. */
+        PlanStep: {
+            /** @description The steps that it waits for. */
+            after: number[];
+            host?: string | null;
+            /** Format: int32 */
+            id: number;
+            subject: string;
+            /** @description `fence`, or the operation. */
+            task: string;
+        };
+        /** @description A pool of the site file. */
+        PoolView: {
+            /** Format: int64 */
+            free_mib?: number | null;
+            kind: string;
+            /** @description The machines with disks in it. */
+            machines: string[];
+            name: string;
+            path: string;
+            /** Format: int64 */
+            size_mib?: number | null;
         };
         /** @description Something that is wrong. */
         ProblemView: {
@@ -684,9 +1264,12 @@ export interface components {
         };
         /** @description Changes to look at or to make. */
         Proposed: {
+            /** @description Apply them although the outcome has `errors`. */
+            force?: boolean;
             /**
-             * @description Each has `change` (`move`, `clear`, `start`, `stop`, `restart`, `manage`, `unmanage`, `clean-up`, `online`, `standby`, `maintenance`, `remove`,
-             *     `undo`) and what it is about (`resource`, `host`, `until`, `id`, `version`).
+             * @description Each has `change` (`move`, `ban`, `clear`, `start`, `stop`, `restart`, `manage`, `unmanage`, `maintain`, `end-maintenance`, `clean-up`, `online`,
+             *     `standby`, `maintenance`, `remove`, `undo`) and what it is about (`resource`, `host`, `until`, `id`, `version`). `configure` has a `text` in the crm
+             *     language, and the ids of the objects that it `replaces`.
              */
             proposals: Record<string, never>[];
             /** @description The outcome that was seen. It is needed to apply them. */
@@ -710,6 +1293,22 @@ export interface components {
             waits_for?: string | null;
             /** @description Why not. */
             why: string[];
+        };
+        /** @description What follows the loss of a host. */
+        Recovery: {
+            /** @description What would shorten the largest part. */
+            advice?: string | null;
+            /** Format: int64 */
+            expected_ms: number;
+            fenced?: null | components["schemas"]["Fenced"];
+            /** @description What is not counted. */
+            gaps: string[];
+            host: string;
+            /** @description The resource that runs again last; none if nothing starts elsewhere. */
+            last?: string | null;
+            parts: components["schemas"]["PartOfRecovery"][];
+            /** Format: int64 */
+            worst_ms: number;
         };
         /** @description Why something was not done. */
         Refused: {
@@ -742,6 +1341,7 @@ export interface components {
             /** @description Its place in the configuration: what is contained follows what contains it. */
             place: number;
             state: string;
+            in_maintenance?: boolean | null;
         };
         /** @description A constraint. */
         Rule: {
@@ -779,6 +1379,41 @@ export interface components {
             /** @description Those that do not. */
             stay: components["schemas"]["TurnedAway"][];
         };
+        /** @description A site file. */
+        SiteFile: {
+            /** @description If not, the text describes what the hosts have. */
+            is_stored: boolean;
+            text: string;
+        };
+        /** @description One host's part. */
+        SiteHost: {
+            interfaces: components["schemas"]["InterfaceView"][];
+            luns: components["schemas"]["LunView"][];
+            name: string;
+        };
+        /** @description What `hafen site plan` or `apply` prints. */
+        SiteOutput: {
+            seen: string;
+            /** @description None while it runs. */
+            succeeded?: boolean | null;
+            text: string;
+        };
+        /** @description What the hosts have. */
+        SiteView: {
+            /** @description Drift from the stored site file, and risks. */
+            findings: components["schemas"]["Finding"][];
+            hosts: components["schemas"]["SiteHost"][];
+        };
+        /** @description A site file to plan or apply. */
+        SiteWish: {
+            /** @description The LUNs whose content may be destroyed. */
+            erase?: string[];
+            /** @description Whether lines that were written by hand may be lost. */
+            overwrite?: boolean;
+            /** @description That of the plan. It is needed to apply. */
+            seen?: string | null;
+            text: string;
+        };
         /** @description How it stands on a host. */
         StandingView: {
             chosen: boolean;
@@ -801,11 +1436,23 @@ export interface components {
             host: string;
             resources: string[];
         };
+        /** @description What a new machine can have. */
+        Supplies: {
+            /** @description Those of the site file. */
+            bridges: string[];
+            /** @description The cluster's `vm-folder`. */
+            folder?: string | null;
+            pools: components["schemas"]["PoolView"][];
+        };
         /** @description A resource that does not get to a host with the others. */
         TurnedAway: {
             resource: string;
             /** @description Why, a sentence each. */
             why: string[];
+        };
+        /** @description A text up to the cursor. */
+        Typed: {
+            text: string;
         };
         /** @description The whole picture. */
         View: {
@@ -826,6 +1473,63 @@ export interface components {
             resources: {
                 [key: string]: components["schemas"]["ResourceView"];
             };
+        };
+        /** @description The installed agents, and the options that belong to no agent. */
+        Vocabulary: {
+            agents: string[];
+            cluster: components["schemas"]["Field"][];
+            /** @description The meta attributes of a resource. */
+            resource: components["schemas"]["Field"][];
+        };
+        /** @description What is to be done. Sizes are texts such as `4G`; a number alone is in MiB. */
+        Wish: (components["schemas"]["NewMachine"] & {
+            /** @enum {string} */
+            change: "create";
+        }) | {
+            /** @enum {string} */
+            change: "import";
+            definition?: string | null;
+            names: string[];
+        } | {
+            /** @enum {string} */
+            change: "resize";
+            /** Format: int64 */
+            cpus?: number | null;
+            max_memory?: string | null;
+            memory?: string | null;
+            vm: string;
+        } | {
+            /** @enum {string} */
+            change: "grow";
+            disk: string;
+            size: string;
+            vm: string;
+        } | {
+            /** @enum {string} */
+            change: "edit";
+            definition: string;
+            vm: string;
+            was: string;
+        } | {
+            /** @enum {string} */
+            change: "clone";
+            name: string;
+            vm: string;
+        } | {
+            /** @enum {string} */
+            change: "delete";
+            vm: string;
+            with_disks: boolean;
+        };
+        /** @description A wish to look at or to carry out. */
+        Wished: {
+            /** @description Keep the machine off the hosts that lack something for it. */
+            restrict?: boolean;
+            /** @description That of the preview. It is needed to carry the wish out. */
+            seen?: string | null;
+            /** @description The machine's name, typed. It is needed to delete it. */
+            typed?: string | null;
+            wish: components["schemas"]["Wish"];
         };
         /** @description A person's word. */
         Word: {
@@ -868,6 +1572,138 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["AboutConsole"];
+                };
+            };
+        };
+    };
+    vocabulary: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Vocabulary"];
+                };
+            };
+        };
+    };
+    agent: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Agent"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    capacity: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["CapacityView"];
+                };
+            };
+        };
+    };
+    devices: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["DeviceAnswer"][];
+                };
+            };
+        };
+    };
+    findings: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Finding"][];
+                };
+            };
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    recoveries: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Recovery"][];
                 };
             };
         };
@@ -920,6 +1756,167 @@ export interface operations {
             };
         };
     };
+    configuration: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["Proposed"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Configuration"];
+                };
+            };
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    complete: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["Typed"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Completion"];
+                };
+            };
+        };
+    };
+    events: {
+        parameters: {
+            query?: {
+                host?: string;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Log"];
+                };
+            };
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    apply_guest: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["Wished"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Job"];
+                };
+            };
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    consider_guest: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["Wished"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["GuestPreview"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
     history: {
         parameters: {
             query?: never;
@@ -935,6 +1932,35 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["ChangeView"][];
+                };
+            };
+        };
+    };
+    difference: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                version: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Difference"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
                 };
             };
         };
@@ -1071,6 +2097,68 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content?: never;
+            };
+        };
+    };
+    plan: {
+        parameters: {
+            query: {
+                at: number;
+                lost?: string;
+            };
+            header?: never;
+            path: {
+                host: string;
+                number: number;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["PastPlan"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    job: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                number: number;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Job"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
             };
         };
     };
@@ -1382,6 +2470,43 @@ export interface operations {
             };
         };
     };
+    definition: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Definition"];
+                };
+            };
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
     hosts: {
         parameters: {
             query?: never;
@@ -1464,6 +2589,168 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    site: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SiteView"];
+                };
+            };
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    progress: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": null | components["schemas"]["SiteOutput"];
+                };
+            };
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    apply_site: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["SiteWish"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SiteOutput"];
+                };
+            };
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    file: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SiteFile"];
+                };
+            };
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    plan_site: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": components["schemas"]["SiteWish"];
+            };
+        };
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SiteOutput"];
+                };
+            };
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Refused"];
+                };
+            };
+        };
+    };
+    supplies: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Supplies"];
                 };
             };
         };

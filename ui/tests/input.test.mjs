@@ -77,7 +77,7 @@ test('stop a machine by Ctrl K, and start it by its menu', async () => {
   await command('stop vm2');
   await page.getByText('One that runs is interrupted.').waitFor();
   await keyboard.press('Control+Enter');
-  await heading(page, 'Applied');
+  await heading(page, /^Applied$/);
   await toBoard();
   await reach(row(page.getByRole('region', { name: 'On no host' }), 'vm2'));
   await keyboard.press('Shift+F10');

@@ -8,6 +8,7 @@ mod commit;
 mod completing;
 mod completion;
 mod configure;
+pub mod editors;
 mod findings;
 mod graph;
 mod help;

@@ -42,6 +42,7 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::ExitCode;
 
+pub use crm::editors;
 use hafen_reports::command_line as options;
 
 /// An applet: takes its arguments, its own name first.

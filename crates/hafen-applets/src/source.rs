@@ -271,6 +271,7 @@ impl From<Failure> for Failed {
             | Failure::NoRestart { .. }
             | Failure::NotAdopted { .. }
             | Failure::Machine(_)
+            | Failure::Mistakes(_)
             | Failure::Silent(_)
             | Failure::NoCapacity(_)
             | Failure::NothingToUndo => Failed::new(CrmExit::Error, failure.to_string()),

@@ -11,6 +11,9 @@ mod large;
 mod limits;
 #[path = "console/pages.rs"]
 mod pages;
+#[allow(dead_code, reason = "the tests of libvirt use the rest")]
+#[path = "libvirt/stand.rs"]
+mod stand;
 mod support;
 
 use std::io::{BufRead, BufReader, Write};
@@ -379,6 +382,16 @@ fn full_keyboard_and_touch() {
 #[test]
 fn full_interruptions_lose_nothing() {
     pages::with_guests("tests/interruptions.test.mjs");
+}
+
+#[test]
+fn full_the_form_of_every_agent() {
+    pages::with_hosts(1, "tests/agents.test.mjs");
+}
+
+#[test]
+fn full_machines_site_and_checks() {
+    pages::with_real_hosts("tests/hosts.test.mjs");
 }
 
 /// The report of `./dev bench console`. It fails if one of a hundred pages is not served, but not if a goal is missed.

@@ -64,6 +64,11 @@ impl Refused {
         Self { status: status.as_u16(), kind, message: message.into(), ..Self::default() }
     }
 
+    pub(crate) fn look_again() -> Self {
+        let text = "This would lead to something else now than what was looked at: look again";
+        Self::new(StatusCode::CONFLICT, "outcome", text)
+    }
+
     pub(crate) fn other_site() -> Self {
         Self::new(StatusCode::FORBIDDEN, "other-site", "This request comes from another site")
     }

@@ -1,12 +1,17 @@
 //! What pages and programs can ask. `openapi.json` describes it.
 
+pub(crate) mod checks;
 pub(crate) mod cluster;
+pub(crate) mod configuration;
+pub(crate) mod guests;
 pub(crate) mod history;
 pub(crate) mod hosts;
 pub(crate) mod places;
 pub(crate) mod proposals;
 pub(crate) mod screens;
 pub(crate) mod session;
+pub(crate) mod site;
+pub(crate) mod stories;
 
 use std::sync::Arc;
 
@@ -43,6 +48,26 @@ pub(crate) fn router() -> Router<Arc<Console>> {
         .route("/api/v1/proposals/next-failure", post(proposals::next_failure))
         .route("/api/v1/proposals/apply", post(proposals::apply))
         .route("/api/v1/history", get(history::history))
+        .route("/api/v1/history/{version}", get(history::difference))
+        .route("/api/v1/events", get(stories::events))
+        .route("/api/v1/hosts/{host}/plans/{number}", get(stories::plan))
+        .route("/api/v1/configuration", post(configuration::configuration))
+        .route("/api/v1/configuration/complete", post(configuration::complete))
+        .route("/api/v1/agents", get(configuration::vocabulary))
+        .route("/api/v1/agents/{name}", get(configuration::agent))
+        .route("/api/v1/supplies", get(guests::supplies))
+        .route("/api/v1/resources/{id}/definition", get(guests::definition))
+        .route("/api/v1/guests/consider", post(guests::consider))
+        .route("/api/v1/guests/apply", post(guests::apply))
+        .route("/api/v1/jobs/{number}", get(guests::job))
+        .route("/api/v1/site", get(site::site))
+        .route("/api/v1/site/file", get(site::file))
+        .route("/api/v1/site/plan", post(site::plan))
+        .route("/api/v1/site/apply", get(site::progress).post(site::apply))
+        .route("/api/v1/checks/findings", get(checks::findings))
+        .route("/api/v1/checks/capacity", get(checks::capacity))
+        .route("/api/v1/checks/recovery", get(checks::recoveries))
+        .route("/api/v1/checks/devices", post(checks::devices))
         .route("/api/v1/openapi.json", get(cluster::openapi))
         .layer(axum::middleware::map_response(crate::answers::as_json))
 }

@@ -179,7 +179,7 @@ fn rules(cib: &Cib, id: &str) -> Vec<Rule> {
 }
 
 fn in_crm(cib: &Cib, id: &str) -> String {
-    hafen_crm::show_object(cib, id).trim().to_owned()
+    crate::api::configuration::shown(cib, [id.to_owned()]).trim().to_owned()
 }
 
 #[cfg(test)]

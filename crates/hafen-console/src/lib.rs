@@ -15,6 +15,7 @@ mod door;
 mod explanation;
 mod guard;
 mod hour;
+mod jobs;
 mod live;
 mod metrics;
 mod moves;

@@ -2,7 +2,10 @@
 
 use utoipa::OpenApi;
 
-use crate::api::{cluster, history, hosts, places, proposals, screens, session};
+use crate::api::{
+    checks, cluster, configuration, guests, history, hosts, places, proposals, screens, session, site,
+    stories,
+};
 
 /// Log in by `/api/v1/log-in`; the session comes as a cookie.
 #[derive(OpenApi)]
@@ -30,7 +33,28 @@ use crate::api::{cluster, history, hosts, places, proposals, screens, session};
         proposals::consider,
         proposals::next_failure,
         proposals::apply,
-        history::history
+        history::history,
+        history::difference,
+        stories::events,
+        stories::plan,
+        configuration::configuration,
+        configuration::complete,
+        configuration::vocabulary,
+        configuration::agent,
+        guests::supplies,
+        guests::definition,
+        guests::consider,
+        guests::apply,
+        guests::job,
+        site::site,
+        site::file,
+        site::plan,
+        site::progress,
+        site::apply,
+        checks::findings,
+        checks::capacity,
+        checks::recoveries,
+        checks::devices
     )
 )]
 struct Document;

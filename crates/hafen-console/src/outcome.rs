@@ -1,5 +1,6 @@
 //! What changes lead to, in lines of fixed kinds, so that the eye learns them.
 
+use hafen_applets::editors;
 use hafen_operations::{Considered, Proposal};
 use hafen_scheduler::{Consequence, Hindrance, Idle};
 use ring::digest::{SHA256, digest};
@@ -13,6 +14,8 @@ pub(crate) struct Outcome {
     pub(crate) changes: Vec<ChangeWords>,
     /// What interrupts comes first.
     pub(crate) lines: Vec<Line>,
+    /// What the crm shell would refuse to commit without force.
+    pub(crate) errors: Vec<String>,
     /// Whether something that runs is interrupted.
     pub(crate) interrupts: bool,
     /// How many resources that run are stopped, for a while or for good.
@@ -94,14 +97,35 @@ impl Outcome {
             let text = "others have changed the configuration since, and what they changed is not on record";
             lines.push(said(Kind::Warning, "", text.to_owned()));
         }
+        let is_edited = proposals.iter().any(|one| matches!(one, Proposal::Configure { .. }));
+        let (errors, mut warnings) = if is_edited {
+            editors::findings(&considered.before, &considered.after)
+        } else {
+            Default::default()
+        };
+        warnings.retain(|warning| !preview.warnings.contains(warning));
+        lines.extend(warnings.into_iter().map(|text| said(Kind::Warning, "", text)));
         lines.sort_by_key(|line| line.kind);
         let stopped = preview.consequences.iter().filter(|one| one.interrupts && !is_host(one)).count();
-        let text = serde_json::to_vec(&lines).unwrap_or_default();
-        let seen = digest(&SHA256, &text).as_ref().iter().take(8).map(|byte| format!("{byte:02x}")).collect();
+        let seen = fingerprint(&lines);
         let version = considered.before.version().to_string();
         let changes = proposals.iter().map(|one| ChangeWords { words: one.words(), command: one.command() });
-        Self { changes: changes.collect(), lines, interrupts: preview.interrupts(), stopped, version, seen }
+        Self {
+            changes: changes.collect(),
+            lines,
+            errors,
+            interrupts: preview.interrupts(),
+            stopped,
+            version,
+            seen,
+        }
     }
+}
+
+/// A short digest.
+pub(crate) fn fingerprint(what: &impl Serialize) -> String {
+    let text = serde_json::to_vec(what).unwrap_or_default();
+    digest(&SHA256, &text).as_ref().iter().take(8).map(|byte| format!("{byte:02x}")).collect()
 }
 
 fn said(kind: Kind, subject: &str, reason: String) -> Line {

@@ -33,6 +33,7 @@ use crate::attempts::{Attempts, network};
 use crate::body::read_to_the_end;
 use crate::door::Door;
 use crate::guard::Handover;
+use crate::jobs::Jobs;
 use crate::live::Live;
 use crate::moves::Moves;
 use crate::sessions::Sessions;
@@ -76,6 +77,7 @@ pub(crate) struct Console {
     fingerprint: Option<String>,
     others: Vec<(String, String)>,
     moves: Moves,
+    jobs: Jobs,
     /// What the daemon is called, and when it said so: strangers may ask.
     name: Mutex<Option<(Instant, Name)>>,
 }
@@ -92,12 +94,17 @@ impl Console {
             work: Arc::new(Semaphore::new(WORK_MAXIMUM)),
             fingerprint,
             moves: Moves::default(),
+            jobs: Jobs::default(),
             name: Mutex::default(),
         })
     }
 
     pub(crate) fn moves(&self) -> &Moves {
         &self.moves
+    }
+
+    pub(crate) fn jobs(&self) -> &Jobs {
+        &self.jobs
     }
 
     pub(crate) fn live(&self) -> &Live {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hafen_cib::Cib;
 use hafen_operations::{Act, Condition, Picture, Problem, Proposal, Urgency, condition_of_host, problems};
 use hafen_protocol::client::{Advice, Event, FenceOutcome};
+use hafen_scheduler::capacity::MEMORY;
 use hafen_scheduler::{Fate, Whereabouts, forecast};
 use hafen_vm::virtual_machines;
 use serde::Serialize;
@@ -101,6 +102,9 @@ pub(crate) struct MachineView {
     /// Where it will start.
     next_host: Option<String>,
     live_migration: bool,
+    /// It is left out where it is false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    in_maintenance: Option<bool>,
     /// What it has, in MiB.
     memory_mib: Option<u64>,
     cpus: Option<u32>,
@@ -120,6 +124,9 @@ pub(crate) struct ResourceView {
     /// `primitive`, `group`, `clone` or `bundle`.
     kind: &'static str,
     agent: String,
+    /// It is left out where it is false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    in_maintenance: Option<bool>,
     hosts: Vec<String>,
     /// What contains it.
     parent: Option<String>,
@@ -186,6 +193,7 @@ impl View {
                 reason: report.map(|report| report.reason.clone()).unwrap_or_default(),
                 hosts: found.hosts.clone(),
                 next_host: next.get(&found.id).cloned(),
+                in_maintenance: in_maintenance(found),
                 live_migration: machine.allow_migrate,
                 memory_mib: definition.map(|one| one.memory_mib).or_else(|| needed(cib, &found.name)),
                 cpus: definition.map(|one| one.cpus),
@@ -233,10 +241,14 @@ impl View {
     }
 }
 
+fn in_maintenance(found: &Whereabouts) -> Option<bool> {
+    found.marks.contains(&"maintenance").then_some(true)
+}
+
 /// What a machine needs of a host, as the scheduler counts it.
 fn needed(cib: &Cib, resource: &str) -> Option<u64> {
     let needs = cib.resource(resource)?.utilization();
-    needs.into_iter().find(|(name, _)| *name == "memory")?.1.parse().ok()
+    needs.into_iter().find(|(name, _)| ["memory", MEMORY].contains(name))?.1.parse().ok()
 }
 
 fn resource(picture: &Picture, place: usize, found: &Whereabouts, condition: State) -> ResourceView {
@@ -254,6 +266,7 @@ fn resource(picture: &Picture, place: usize, found: &Whereabouts, condition: Sta
         state: if found.is_primitive || found.hosts.is_empty() { found.state } else { "Started" }.to_owned(),
         kind,
         agent: found.agent.clone(),
+        in_maintenance: in_maintenance(found),
         hosts: found.hosts.clone(),
         parent: above(&found).map(|parent| parent.id.clone()),
         place,

@@ -110,6 +110,9 @@ pub enum Failure {
         /// Why.
         why: String,
     },
+    /// A text in the crm language has mistakes: all of them, with their places.
+    #[error("{0}")]
+    Mistakes(String),
     /// Something cannot be done with a virtual machine: the causes with their fixes, a line each.
     #[error("{0}")]
     Machine(String),

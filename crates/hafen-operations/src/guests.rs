@@ -20,7 +20,7 @@ pub use import::Import;
 
 use crate::cluster::now;
 use crate::hypervisor::{NewFile, Question};
-use crate::{Cluster, Failure, merged, reconfigured};
+use crate::{Cluster, Considered, Failure, merged, reconfigured};
 
 /// So long an import waits for the probes.
 const PROBE_SECONDS: u64 = 20;
@@ -33,6 +33,8 @@ pub struct Prepared {
     pub preview: Preview,
     /// The guests that are left out, with causes and fixes.
     pub refused: Vec<String>,
+    /// The cluster with its status, as it is and as it would be.
+    states: (Cib, Cib),
     base: Cib,
     work: Cib,
     hosts: Hosts,
@@ -49,6 +51,13 @@ pub struct Prepared {
 }
 
 impl Prepared {
+    /// The same as a change of the configuration.
+    #[must_use]
+    pub fn considered(&self) -> Considered {
+        let (before, after) = self.states.clone();
+        Considered { before, after, preview: self.preview.clone(), ..Considered::default() }
+    }
+
     /// Whether it changes nothing.
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -85,6 +94,7 @@ impl Cluster {
         let base = self.cib(false)?;
         Ok(Prepared {
             hosts: Hosts::survey(self, &base)?,
+            states: (base.clone(), base.clone()),
             work: base.clone(),
             base,
             lines: Vec::new(),
@@ -105,7 +115,9 @@ impl Cluster {
         }
         let live = self.cib(true)?;
         change.count_capacity(&live);
-        change.preview = preview(&live, &change.as_probed(reconfigured(&live, &change.work)), now());
+        let after = change.as_probed(reconfigured(&live, &change.work));
+        change.preview = preview(&live, &after, now());
+        change.states = (live, after);
         crate::capacity::admit(self.running()?, &change.base, &change.work)?;
         let skipped = change.hosts.absent.iter().map(|why| format!("Not checked: {why}"));
         change.lines.extend(skipped);

@@ -61,6 +61,16 @@ impl Cluster {
         Ok(history_of(records, present, count))
     }
 
+    /// The configuration before and after the change that led to a version.
+    pub fn around(&mut self, version: &str) -> Result<(Cib, Cib), Failure> {
+        let (records, present) = self.records()?;
+        let at = records.iter().position(|record| record.version == version);
+        let (later, rest) = records.split_at(at.ok_or_else(|| Failure::NoSuchChange(version.to_owned()))?);
+        let after = later.iter().try_fold(present, state_before);
+        let before = after.clone().zip(rest.first()).and_then(|(after, record)| state_before(after, record));
+        before.zip(after).ok_or_else(|| Failure::NotOnRecord(version.to_owned()))
+    }
+
     /// Undoes a change of a running cluster: the one that led to a version, or the last one that somebody made and that still counts, so
     /// that one undo after another goes back step by step. What was changed since stays; refused where the same was changed again.
     pub fn undo(&mut self, version: Option<&str>) -> Result<ChangeRecord, Failure> {

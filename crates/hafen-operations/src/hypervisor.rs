@@ -11,7 +11,7 @@ use hafen_vm::{Guest, Hypervisor, Identities, Need};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::Failure;
+use crate::{Failure, Inquiry};
 
 /// No question and no answer is longer.
 pub const LINE_BYTES_MAXIMUM: u64 = 64 << 20;
@@ -55,6 +55,8 @@ pub enum Question {
     Keep,
     /// Remove this file.
     Remove(String),
+    /// Something about the host itself.
+    Host(Inquiry),
     /// Connect to a resource's console. After the answer, the session carries its bytes.
     Console(String, ConsoleKind),
 }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::cluster::now;
 use crate::hosts::ends_of;
 use crate::passing::Aim;
-use crate::{Cluster, Failure, Forget, HostMode, Switch, Wish};
+use crate::{Cluster, Failure, Forget, HostMode, Switch, Wish, rewriting};
 
 /// How many changes are made together, at most.
 pub const PROPOSALS_MAXIMUM: usize = 200;
@@ -26,6 +26,13 @@ pub enum Proposal {
         /// How long it is held there (`2h`, or a date); nothing: it is moved once, and no constraint stays.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         until: Option<String>,
+    },
+    /// A resource is kept off a host.
+    Ban {
+        /// The resource.
+        resource: String,
+        /// The host.
+        host: String,
     },
     /// What moves and bans of a resource left is removed.
     Clear {
@@ -57,6 +64,16 @@ pub enum Proposal {
         /// The resource.
         resource: String,
     },
+    /// The cluster leaves a resource as it is, and does not monitor it.
+    Maintain {
+        /// The resource.
+        resource: String,
+    },
+    /// The maintenance of a resource is over.
+    EndMaintenance {
+        /// The resource.
+        resource: String,
+    },
     /// The failures of a resource are forgotten, and it is looked at afresh.
     CleanUp {
         /// The resource.
@@ -85,6 +102,14 @@ pub enum Proposal {
         /// Its id.
         id: String,
     },
+    /// Statements of the crm language are added, or take the place of objects.
+    Configure {
+        /// The statements.
+        text: String,
+        /// The ids of the objects that were edited. Those that the text leaves out are deleted.
+        #[serde(default)]
+        replaces: Vec<String>,
+    },
     /// An earlier change is undone.
     Undo {
         /// The version of the configuration that it led to.
@@ -102,6 +127,10 @@ impl Proposal {
                 let how_long = if until.contains(['-', ':']) { "until" } else { "for" };
                 format!("Move {resource} to {host} and hold it there {how_long} {until}")
             }
+            Self::Ban { resource, host } => format!("Keep {resource} off {host}"),
+            Self::Maintain { resource } => format!("Maintenance mode for {resource}"),
+            Self::EndMaintenance { resource } => format!("End the maintenance of {resource}"),
+            Self::Configure { text, replaces } => rewriting::words(replaces, text),
             Self::Clear { resource } => format!("Remove what moves of {resource} left behind"),
             Self::Start { resource } => format!("Start {resource}"),
             Self::Stop { resource } => format!("Stop {resource}"),
@@ -128,6 +157,9 @@ impl Proposal {
             Self::Move { resource, host, until: Some(until) } => {
                 format!("resource move {resource} {host} --until {until}")
             }
+            Self::Ban { resource, host } => format!("resource ban {resource} {host}"),
+            Self::Maintain { resource } => format!("resource maintenance {resource} on"),
+            Self::EndMaintenance { resource } => format!("resource maintenance {resource} off"),
             Self::Clear { resource } => format!("resource clear {resource}"),
             Self::Start { resource } => format!("resource start {resource}"),
             Self::Stop { resource } => format!("resource stop {resource}"),
@@ -143,7 +175,7 @@ impl Proposal {
             Self::Standby { host } => format!("node standby {host}"),
             Self::Maintenance { host } => format!("node maintenance {host}"),
             Self::Remove { id } => format!("configure delete {id}"),
-            Self::Undo { .. } => return None,
+            Self::Configure { .. } | Self::Undo { .. } => return None,
         })
     }
 
@@ -152,6 +184,9 @@ impl Proposal {
     pub fn subject(&self) -> &str {
         match self {
             Self::Move { resource, .. }
+            | Self::Ban { resource, .. }
+            | Self::Maintain { resource }
+            | Self::EndMaintenance { resource }
             | Self::Clear { resource }
             | Self::Start { resource }
             | Self::Stop { resource }
@@ -161,6 +196,7 @@ impl Proposal {
             | Self::CleanUp { resource, .. } => resource,
             Self::Online { host } | Self::Standby { host } | Self::Maintenance { host } => host,
             Self::Remove { id } => id,
+            Self::Configure { replaces, .. } => replaces.first().map_or("", String::as_str),
             Self::Undo { version } => version,
         }
     }
@@ -182,6 +218,10 @@ impl Proposal {
                 let moving = draft.move_to(resource, host, &wish)?.moving();
                 return Ok(moving.filter(|_| is_passing).map(Aim::Arrival));
             }
+            Self::Ban { resource, host } => draft.ban(resource, Some(host), &Wish::default()).map(drop),
+            Self::Maintain { resource } => draft.switch(&[resource], Switch::Maintain).map(drop),
+            Self::EndMaintenance { resource } => draft.switch(&[resource], Switch::EndMaintenance).map(drop),
+            Self::Configure { text, replaces } => draft.change(|cib| rewriting::replace(cib, replaces, text)),
             Self::Clear { resource } => draft.clear(resource, None).map(drop),
             Self::Start { resource } => draft.switch(&[resource], Switch::Start).map(drop),
             Self::Stop { resource } => draft.switch(&[resource], Switch::Stop).map(drop),

@@ -11,6 +11,7 @@ pub mod check;
 pub mod clock;
 pub mod comeback;
 pub mod corosync_conf;
+pub mod detection;
 pub mod disk;
 mod error;
 pub mod facts;

@@ -228,11 +228,13 @@ impl Change<'_> {
         if self.facts.manager == Manager::Networkd {
             return vec![step("systemctl restart systemd-networkd".to_owned())];
         }
+        // For a VLAN, --force brings the interface below up a second time. ifenslave then leaves a bond's ports down.
+        let force = |name: &str| if name.contains('.') { "" } else { " --force" };
         names
             .iter()
             .filter_map(|name| to.named.get(name))
             .flatten()
-            .map(|name| step(format!("ifup --force {name}")))
+            .map(|name| step(format!("ifup{} {name}", force(name))))
             .collect()
     }
 

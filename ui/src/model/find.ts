@@ -1,6 +1,7 @@
 /** What can be found or done by typing. */
 import { menu, type Kind } from './menu';
-import { toFence, toHost, toResource } from './route';
+import { TABS, toFence, toHost, toImport, toNew, toResource } from './route';
+import { NEW, type New } from './seeds';
 import type { Proposal, View } from './types';
 
 export interface Found {
@@ -57,6 +58,18 @@ function all(view: View): Found[] {
     ...machines.flatMap(([name]) => commands(view, 'machine', name)),
     ...hosts.flatMap((name) => commands(view, 'host', name)),
     ...Object.keys(view.resources).flatMap((name) => commands(view, 'resource', name)),
+    { label: 'New machine', hint: 'create vm', href: '/machines/new' },
+    { label: 'Import machines', hint: 'vm', href: toImport() },
+    ...Object.entries(NEW).map(([kind, [label]]) => ({ label, hint: `new ${kind}`, href: toNew(kind as New) })),
+    ...Object.entries(TABS).map(([tab, label]) => ({ label, hint: 'configuration', href: `/config/${tab}` })),
+    ...['true', 'false'].map((value) => ({
+      label: `${value === 'true' ? 'Begin' : 'End'} maintenance mode of the cluster`,
+      hint: 'do',
+      href: '/changes',
+      proposal: { change: 'configure' as const, text: `property maintenance-mode=${value}`, replaces: [] },
+    })),
+    { label: 'Networks and storage', hint: 'site', href: '/site' },
+    { label: 'Would we survive a failure?', hint: 'checks, capacity', href: '/checks' },
     { label: 'Undo a change', hint: 'history', href: '/history' },
     { label: 'Your changes', hint: 'page', href: '/changes' },
     { label: 'What happened last night?', hint: 'history', href: '/history' },

@@ -5,6 +5,7 @@ import { menu, type Item } from './menu';
 import type { View } from './types';
 
 const view = {
+  problems: [{ resource: 'build', host: 'host2' }],
   hosts: { host1: { state: 'online' }, host2: { state: 'standby' }, host3: { state: 'unclean' } },
   machines: {
     wiki: { hosts: ['host1'], condition: 'good' },
@@ -31,6 +32,11 @@ test('what cannot be done stays in its place, with the reason', () => {
   expect(item('resource', 'web', 'Console')).toBeUndefined();
   expect(item('resource', 'web', 'Move…')?.href).toBe('/?move=web');
   expect(item('resource', 'ip', 'Move…')?.why).toBe('it moves with web');
+  expect(item('machine', 'build', 'Clean up on host2 only…')?.proposal).toEqual({
+    change: 'clean-up',
+    resource: 'build',
+    host: 'host2',
+  });
   expect(item('host', 'host1', 'Standby…')?.href).toBe('/changes');
   expect(item('host', 'host2', 'Standby…')?.why).toBe('it is in standby');
   expect(item('host', 'host3', 'Is it off?')?.href).toBe('/tasks/fence/host3');

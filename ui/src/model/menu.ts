@@ -1,6 +1,6 @@
 /** All that can be done with a machine, another resource or a host. What is not allowed now stays in its place, with the reason. */
-import { cloneOf } from './resources';
-import { toConsole, toFence, toHost, toMove, toResource } from './route';
+import { cloneOf, configured } from './resources';
+import { toConsole, toEdit, toFence, toGuest, toHost, toMove, toResource } from './route';
 import type { Proposal, View } from './types';
 
 export type Kind = 'machine' | 'resource' | 'host';
@@ -42,17 +42,31 @@ function ofResource(view: View, resource: string): Item[][] {
   const clone = cloneOf(view, resource);
   const shared = clone && `only for all instances: ${clone}`;
   const console = unless(off || down, { label: 'Console', key: 'C', href: toConsole(resource) });
+  const id = configured(resource);
+  const isMachine = resource in view.machines;
+  const failedOn = view.problems.flatMap((one) => (one.resource === id && one.host ? [one.host] : []));
+  const here = found?.hosts.length === 1 ? found.hosts : [];
+  const others = [...new Set([...failedOn, ...here])].slice(0, 3);
   return [
     [
       { label: isDown ? 'Why does it not run?' : 'Why is it here?', key: 'W', href: toResource(resource) },
       ...(resource in view.machines ? [console] : []),
       unless(off || isBound(view, resource), { label: 'Move…', key: 'M', href: toMove(resource) }),
+      ...here.map((host): Item => ({
+        label: `Keep it off ${host} (ban)…`,
+        proposal: { change: 'ban', resource: clone ?? resource, host },
+      })),
+      { label: 'Clear its moves and bans', proposal: { change: 'clear', resource: clone ?? resource } },
     ],
     [
       unless(shared || (!isOff && 'it is meant to run'), { label: 'Start', proposal: { change: 'start', resource } }),
       unless(shared || off || down, { label: 'Restart…', proposal: { change: 'restart', resource } }),
       unless(shared || off, { label: 'Stop…', proposal: { change: 'stop', resource } }),
       { label: 'Clean up its failures…', proposal: { change: 'clean-up', resource } },
+      ...others.map((host): Item => ({
+        label: `Clean up on ${host} only…`,
+        proposal: { change: 'clean-up', resource, host },
+      })),
     ],
     [
       unless(shared, { label: 'Leave it alone (unmanage)…', proposal: { change: 'unmanage', resource } }),
@@ -60,6 +74,18 @@ function ofResource(view: View, resource: string): Item[][] {
         label: 'Manage it again',
         proposal: { change: 'manage', resource },
       }),
+      unless(
+        shared,
+        found?.in_maintenance
+          ? { label: 'End its maintenance', proposal: { change: 'end-maintenance', resource } }
+          : { label: 'Maintenance…', proposal: { change: 'maintain', resource } },
+      ),
+    ],
+    [
+      { label: 'Edit…', key: 'E', href: toEdit(id) },
+      isMachine
+        ? { label: 'Memory, disks, delete…', href: toGuest(id) }
+        : { label: 'Delete…', proposal: { change: 'configure', text: '', replaces: [id] }, href: LOOK },
     ],
   ];
 }
@@ -71,7 +97,11 @@ function ofHost(view: View, host: string): Item[][] {
   const state = view.hosts[host]?.state ?? '';
   const isGone = ['unclean', 'offline'].includes(state);
   return [
-    [{ label: 'What is known of it', href: toHost(host) }],
+    [
+      { label: 'What is known of it', href: toHost(host) },
+      { label: 'What if it fails?', href: `${toHost(host)}#fails` },
+      { label: 'Edit…', key: 'E', href: toEdit(host) },
+    ],
     [
       unless(state === 'online' && 'it carries resources', {
         label: state === 'maintenance' ? 'End maintenance' : 'Online',

@@ -12,6 +12,7 @@ const line = (kind: Line['kind'], subject: string, more: Partial<Line> = {}): Li
 const outcome = (stopped: number, ...lines: Line[]): Outcome => ({
   changes: [],
   lines,
+  errors: [],
   interrupts: stopped > 0,
   stopped,
   version: '0.7.0',

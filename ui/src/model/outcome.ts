@@ -16,6 +16,7 @@ export function interrupted(outcome: Outcome): string[] {
 export function isSafe(outcome: Outcome): boolean {
   return (
     !outcome.interrupts &&
+    outcome.errors.length === 0 &&
     !outcome.lines.some(({ kind }) => ['nowhere', 'stays', 'unprotected', 'warning'].includes(kind))
   );
 }
@@ -31,6 +32,7 @@ export function summary(outcome: Outcome): string {
   if (count) told.push(count === 1 ? 'One that runs is interrupted.' : `${count} that run are interrupted.`);
   else if (outcome.interrupts) told.push('This interrupts what runs.');
   else if (!told.length) told.push('Nothing that runs is interrupted.');
+  if (outcome.errors.length) told.push('There is an error.');
   if (outcome.lines.some(({ kind }) => kind === 'warning')) told.push('There is a warning.');
   return told.join(' ');
 }

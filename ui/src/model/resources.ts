@@ -2,7 +2,7 @@
 import type { Resource, Standing, View } from './types';
 
 /** The name without the number of an instance. */
-const configured = (name: string) => name.replace(/:\d+$/, '');
+export const configured = (name: string) => name.replace(/:\d+$/, '');
 
 /** A resource and what contains it, from the inside out. */
 function lineage(view: View, name: string): string[] {

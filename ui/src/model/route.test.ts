@@ -9,7 +9,7 @@ test('addresses lead to pages, whatever the names are', () => {
   expect(route('/?move=')).toMatchObject({ move: null });
   expect(route(toResource('web/1 ä'))).toEqual({ page: 'resource', name: 'web/1 ä', hasConsole: false });
   expect(route(toConsole('vm1'))).toEqual({ page: 'resource', name: 'vm1', hasConsole: true });
-  expect(route(toFence('host2'))).toEqual({ page: 'fence', name: 'host2' });
+  expect(route(toFence('host2'))).toEqual({ page: 'fence', name: 'host2', isDrill: false });
   for (const address of ['/vm', '/vm/%E0%A4%A', '/tasks/sing/host1', '/nothing']) {
     expect(route(address)).toEqual({ page: 'unknown' });
   }

@@ -1,3 +1,16 @@
+import { NEW, type New } from './seeds';
+
+export const TABS = {
+  resources: 'Resources',
+  rules: 'Order and place',
+  fencing: 'Fencing',
+  cluster: 'Cluster',
+  rights: 'Users and rights',
+  text: 'As text',
+};
+
+export type Tab = keyof typeof TABS;
+
 /** How the board is looked at. */
 export interface Look {
   /** All machines as a table. */
@@ -12,8 +25,14 @@ export interface Look {
 export type Route =
   | ({ page: 'board'; move: string[] | null } & Look)
   | { page: 'resource'; name: string; hasConsole: boolean }
-  | { page: 'host' | 'fence'; name: string }
-  | { page: 'changes' | 'history' }
+  | { page: 'host' | 'guest'; name: string }
+  | { page: 'fence'; name: string; isDrill: boolean }
+  | { page: 'config'; tab: Tab }
+  | { page: 'edit'; name: string }
+  | { page: 'new'; kind: New; about: string }
+  | { page: 'import'; names: string }
+  | { page: 'history'; from: number; to: number; about: string; story: number; host: string }
+  | { page: 'changes' | 'checks' | 'site' | 'create' }
   | { page: 'login'; next: string }
   | { page: 'unknown' };
 
@@ -21,12 +40,26 @@ export function route(address: string): Route {
   const url = new URL(address, 'http://host');
   const [first = '', second = '', third = ''] = url.pathname.split('/').slice(1).map(decode);
   if (first === '') return board(url.searchParams);
+  const asked = (name: string) => url.searchParams.get(name) ?? '';
+  if (first === 'vm' && second && third === 'edit') return { page: 'guest', name: second };
+  if (first === 'machines' && second === 'new') return { page: 'create' };
+  if (first === 'machines' && second === 'import') return { page: 'import', names: asked('names') };
+  if (first === 'config' && second === 'edit' && third) return { page: 'edit', name: third };
+  if (first === 'config' && second === 'new' && Object.hasOwn(NEW, third))
+    return { page: 'new', kind: third as New, about: asked('about') };
+  if (first === 'config' && Object.hasOwn(TABS, second || 'resources'))
+    return { page: 'config', tab: (second || 'resources') as Tab };
+  if (first === 'history') {
+    const [from = 0, to = 0, story = 0] = ['from', 'to', 'story'].map((name) => Number(asked(name)) || 0);
+    return { page: 'history', from, to, story, about: asked('about'), host: asked('host') };
+  }
   if ((first === 'vm' || first === 'resource') && second) {
     return { page: 'resource', name: second, hasConsole: url.hash === '#console' };
   }
   if (first === 'host' && second) return { page: 'host', name: second };
-  if (first === 'tasks' && second === 'fence' && third) return { page: 'fence', name: third };
-  if (first === 'changes' || first === 'history') return { page: first };
+  if (first === 'tasks' && second === 'fence' && third)
+    return { page: 'fence', name: third, isDrill: url.searchParams.has('drill') };
+  if (first === 'changes' || first === 'checks' || first === 'site') return { page: first };
   if (first === 'login') return { page: 'login', next: local(url.searchParams.get('next')) };
   return { page: 'unknown' };
 }
@@ -58,7 +91,22 @@ function local(next: string | null): string {
 export const toResource = (name: string) => `/vm/${encodeURIComponent(name)}`;
 export const toConsole = (name: string) => `${toResource(name)}#console`;
 export const toHost = (name: string) => `/host/${encodeURIComponent(name)}`;
-export const toFence = (name: string) => `/tasks/fence/${encodeURIComponent(name)}`;
+export const toFence = (name: string, isDrill = false) =>
+  `/tasks/fence/${encodeURIComponent(name)}${isDrill ? '?drill' : ''}`;
+export const toEdit = (id: string) => `/config/edit/${encodeURIComponent(id)}`;
+export const toGuest = (name: string) => `${toResource(name)}/edit`;
+export const toNew = (kind: New, about = '') => `/config/new/${kind}${query({ about })}`;
+export const toImport = (names = '') => `/machines/import${query({ names })}`;
+export const toHistory = (asked: Partial<Extract<Route, { page: 'history' }>>) =>
+  `/history${query({ ...asked, page: '' })}`;
+
+function query(asked: Record<string, string | number>): string {
+  const text = new URLSearchParams(
+    Object.entries(asked).flatMap(([name, value]) => (value ? [[name, String(value)]] : [])),
+  ).toString();
+  return text && `?${text}`;
+}
+
 export const toMove = (...names: string[]) => `/?move=${names.map(encodeURIComponent).join(',')}`;
 
 export function toBoard({ isList, filter, sort }: Look): string {

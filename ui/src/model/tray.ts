@@ -1,9 +1,14 @@
 /** Changes that are not applied yet. */
+import { idOf, statements, withoutSecrets } from './language';
 import type { Outcome, Proposal } from './types';
 
 /** What a change is about. */
 export function subject(proposal: Proposal): string {
   if ('resource' in proposal) return proposal.resource;
+  if ('text' in proposal)
+    return [...new Set([...statements(proposal.text).map(({ words }) => idOf(words)), ...proposal.replaces])].join(
+      ', ',
+    );
   if ('host' in proposal) return proposal.host;
   return 'id' in proposal ? proposal.id : proposal.version;
 }
@@ -12,6 +17,10 @@ export function subject(proposal: Proposal): string {
 export function words(proposal: Proposal): string {
   const verbs: Record<Proposal['change'], string> = {
     move: 'Move',
+    ban: 'Ban',
+    maintain: 'Maintenance mode for',
+    'end-maintenance': 'End the maintenance of',
+    configure: 'Configure',
     clear: 'Remove the move constraints of',
     start: 'Start',
     stop: 'Stop',
@@ -33,10 +42,13 @@ const KINDS: readonly (readonly Proposal['change'][])[] = [
   ['start', 'stop', 'restart'],
   ['manage', 'unmanage'],
   ['online', 'standby', 'maintenance'],
+  ['maintain', 'end-maintenance'],
   ['move', 'clear'],
 ];
 
 function isReplaced(old: Proposal, added: Proposal): boolean {
+  // An edit builds on the edits before it, and a resource can be kept off several hosts.
+  if (['configure', 'ban'].includes(added.change)) return JSON.stringify(old) === JSON.stringify(added);
   if (subject(old) !== subject(added)) return false;
   const kind = KINDS.find((kind) => kind.includes(added.change)) ?? [added.change];
   return kind.includes(old.change);
@@ -67,6 +79,12 @@ export interface Draft {
 }
 
 export const EMPTY: Draft = { proposals: [], since: null, settled: [] };
+
+/** What is kept of a draft, or given to another host: all but its secrets. */
+export function written(draft: Draft): string {
+  const proposals = draft.proposals.map((one) => ('text' in one ? { ...one, text: withoutSecrets(one.text) } : one));
+  return JSON.stringify({ ...draft, proposals });
+}
 
 /** Reads what was kept. Whatever else stands there counts as nothing. */
 export function read(text: string | null): Draft {

@@ -1,7 +1,7 @@
 /** What the console's API answers. `schema.d.ts` is made from its description. */
 import type { components } from '../schema';
 
-type Schemas = components['schemas'];
+export type Schemas = components['schemas'];
 
 export type View = Omit<Schemas['View'], 'machines'> & { machines: Record<string, Machine> };
 export type Host = Schemas['HostView'];
@@ -23,11 +23,26 @@ export type Evidence = Schemas['Evidence'];
 export type Change = Schemas['ChangeView'];
 export type AboutConsole = Schemas['AboutConsole'];
 export type Standing = Schemas['StandingView'];
+export type Configuration = Schemas['Configuration'];
+export type Vocabulary = Schemas['Vocabulary'];
+export type Agent = Schemas['Agent'];
+export type Field = Schemas['Field'];
+export type Finding = Schemas['Finding'];
+export type Fate = Schemas['FateView'];
+export type DeviceAnswer = Schemas['DeviceAnswer'];
+export type Happening = Schemas['Happening'];
+export type PlanStep = Schemas['PlanStep'];
+export type Wish = Schemas['Wish'];
+export type Supplies = Schemas['Supplies'];
+export type SiteOutput = Schemas['SiteOutput'];
 
 /** A change that somebody has in mind. */
 export type Proposal =
   | { change: 'move'; resource: string; host: string; until?: string }
   | { change: 'clear' | 'start' | 'stop' | 'restart' | 'manage' | 'unmanage'; resource: string }
+  | { change: 'maintain' | 'end-maintenance'; resource: string }
+  | { change: 'ban'; resource: string; host: string }
+  | { change: 'configure'; text: string; replaces: string[] }
   | { change: 'clean-up'; resource: string; host?: string }
   | { change: 'online' | 'standby' | 'maintenance'; host: string }
   | { change: 'remove'; id: string }

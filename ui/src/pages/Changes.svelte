@@ -5,11 +5,11 @@
   import { cluster } from '../cluster.svelte';
   import { desk } from '../desk.svelte';
   import { names } from '../model/format';
-  import type { Mark as Kind } from '../model/marks';
-  import { interrupted as found, place, subjects, summary } from '../model/outcome';
+  import { DROPPED, HIDDEN, withoutSecrets } from '../model/language';
+  import { interrupted as found, summary } from '../model/outcome';
   import { words } from '../model/tray';
-  import type { Line, NextFailure } from '../model/types';
-  import { doubtOf, nextFailure } from '../model/verdict';
+  import type { NextFailure, Proposal } from '../model/types';
+  import Consequences from '../parts/Consequences.svelte';
   import Dispute from '../parts/Dispute.svelte';
   import Icon from '../parts/Icon.svelte';
   import Mark from '../parts/Mark.svelte';
@@ -17,6 +17,7 @@
   const { proposals, since } = $derived(desk.draft);
   const { outcome } = $derived(desk);
   let stops = $state('');
+  let force = $state(false);
   let next = $state<NextFailure | null>(null);
 
   const interrupted = $derived(outcome ? found(outcome) : []);
@@ -26,6 +27,7 @@
   $effect(() => {
     next = null;
     stops = '';
+    force = false;
     if (!seen) return;
     let isCurrent = true;
     api
@@ -34,22 +36,6 @@
       .catch(() => undefined);
     return () => (isCurrent = false);
   });
-
-  /** Always in this order; "nothing" is said for what one fears. */
-  const KINDS: readonly [Line['kind'], string, Kind][] = [
-    ['fenced', 'Is fenced', 'bad'],
-    ['nowhere', 'Would not run', 'bad'],
-    ['stays', 'Cannot leave', 'bad'],
-    ['stops', 'Stops', 'off'],
-    ['restarts', 'Restarts', 'look'],
-    ['moves-live', 'Moves live', 'work'],
-    ['starts', 'Starts', 'run'],
-    ['changes', 'Changes', 'work'],
-    ['left-alone', 'Is left alone', 'look'],
-    ['unprotected', 'Protection', 'look'],
-    ['warning', 'Warning', 'look'],
-  ];
-  const ALWAYS: readonly Line['kind'][] = ['fenced', 'stops'];
 
   const head = $derived.by(() => {
     if (desk.applied) return 'Applied';
@@ -65,19 +51,21 @@
     if (!outcome) return 'What comes of it is being worked out …';
     return summary(outcome);
   });
-  const risk = $derived(
-    next && outcome && nextFailure(next, doubtOf(cluster.view, outcome.lines), subjects(outcome, 'stops', 'nowhere')),
-  );
   const needsNumber = $derived((outcome?.stopped ?? 0) > 1);
   const isReady = $derived(
     !!outcome &&
       (!desk.obstacle || desk.canRetry) &&
       !desk.isApplying &&
+      (force || outcome.errors.length === 0) &&
       (!needsNumber || Number(stops) === outcome.stopped),
   );
 
+  const statementsOf = (one?: Proposal) =>
+    one?.change === 'configure' ? `\n${withoutSecrets(one.text, HIDDEN).trim().replace(/\n+/g, '\n')}` : '';
+
   function onKey(event: KeyboardEvent): void {
-    if (event.ctrlKey && event.key === 'Enter' && isReady && !desk.dialog) void desk.apply(Number(stops) || undefined);
+    if (event.ctrlKey && event.key === 'Enter' && isReady && !desk.dialog)
+      void desk.apply(Number(stops) || undefined, force);
   }
 </script>
 
@@ -106,17 +94,32 @@
               mark={desk.faulty === at ? 'no' : 'plan'}
               label={desk.faulty === at ? 'cannot be made' : 'not applied'}
             />
-            <div class={[{ red: desk.faulty === at }]}>{outcome?.changes[at]?.words ?? words(proposal)}</div>
+            <div class={[{ red: desk.faulty === at }]}>
+              {outcome?.changes[at]?.words ?? words(proposal)}
+              {#if proposal.change === 'configure' && desk.faulty === at}
+                <textarea
+                  class="code"
+                  rows="6"
+                  aria-label="The text of this change"
+                  spellcheck="false"
+                  value={proposal.text}
+                  onchange={(event) => desk.exchange(proposal, { ...proposal, text: event.currentTarget.value })}
+                ></textarea>
+                {#if proposal.text.includes(DROPPED)}<p>Type the secret in place of {DROPPED}.</p>{/if}
+              {/if}
+            </div>
             <button class="quiet" onclick={() => desk.withdraw(proposal)} aria-label="Take this change out">
               <Icon name="x" />
             </button>
           </li>
         {/each}
       </ul>
-      {#if outcome?.changes.some((one) => one.command)}
+      {#if outcome && proposals.some(({ change }) => change !== 'undo')}
         <details>
           <summary>The same in the shell</summary>
-          <pre class="text">{outcome.changes.map((one) => one.command ?? `# ${one.words}`).join('\n')}</pre>
+          <pre class="text">{outcome.changes
+              .map((one, at) => one.command ?? `# ${one.words}${statementsOf(proposals[at])}`)
+              .join('\n')}</pre>
         </details>
       {/if}
     </section>
@@ -125,30 +128,12 @@
         <h2>What comes of it</h2>
         <span>planned on a copy</span>
       </div>
-      <ul class="rows outcome" aria-live="polite">
-        {#if outcome}
-          {#each KINDS as [kind, word, mark] (kind)}
-            {const lines = $derived(outcome.lines.filter((line) => line.kind === kind))}
-            {#each lines as line, at (at)}
-              <li>
-                <Mark {mark} /><span>{word}</span>
-                <div><b>{line.subject}</b> {place(line)}</div>
-              </li>
-            {:else}
-              {#if ALWAYS.includes(kind)}<li class="soft">
-                  <Mark mark="off" /><span>{word}</span>
-                  <div>nothing</div>
-                </li>{/if}
-            {/each}
-          {/each}
-          <li>
-            <Mark mark={risk?.isWorse ? 'look' : 'run'} /><span> If a host fails </span>
-            <div>{risk?.text ?? 'is being worked out …'}</div>
-          </li>
-        {/if}
-      </ul>
+      <Consequences {outcome} {next} />
     </section>
   </div>
+  {#if outcome?.errors.length}
+    <label class="tick"><input type="checkbox" bind:checked={force} /> Apply it despite the errors</label>
+  {/if}
   {#if needsNumber}
     <label class="typed">
       This interrupts {names(interrupted, 20)}: {outcome?.stopped} in all, counting each instance. Type that number.
@@ -156,7 +141,7 @@
     </label>
   {/if}
   <div class="buttons">
-    <button class="main" disabled={!isReady} onclick={() => desk.apply(Number(stops) || undefined)}>
+    <button class="main" disabled={!isReady} onclick={() => desk.apply(Number(stops) || undefined, force)}>
       {desk.isApplying ? 'Being applied …' : 'Apply'} <kbd>Ctrl Enter</kbd>
     </button>
     <button onclick={() => desk.withdraw(...proposals)}>Discard all</button>

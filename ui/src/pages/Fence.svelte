@@ -5,12 +5,12 @@
   import { cluster } from '../cluster.svelte';
   import { desk } from '../desk.svelte';
   import { names } from '../model/format';
-  import { toResource } from '../model/route';
   import type { Evidence as Found, View } from '../model/types';
   import Evidence from '../parts/Evidence.svelte';
+  import Fates from '../parts/Fates.svelte';
   import Mark from '../parts/Mark.svelte';
 
-  let { view, name }: { view: View; name: string } = $props();
+  let { view, name, isDrill }: { view: View; name: string; isDrill: boolean } = $props();
   let found = $state<Found | null>(null);
   let how = $state('');
   let typed = $state('');
@@ -46,7 +46,7 @@
     try {
       const answer = isGone
         ? await api.confirmOff(name, typed, how, found?.asks ?? null)
-        : await api.fence(name, typed, staysOff);
+        : await api.fence(name, typed, staysOff, isDrill);
       said = answer.text;
     } catch (failed) {
       error = failed instanceof Error ? failed.message : String(failed);
@@ -110,19 +110,7 @@
       <Evidence {name} {round} bind:found />
       <section>
         <div class="head"><h2>What happens then</h2></div>
-        <ul class="rows fate">
-          {#each found?.fate ?? [] as one, at (at)}
-            <li>
-              <Mark mark={one.host ? 'next' : 'no'} label={one.host ? 'starts' : 'does not start'} />
-              <a href={toResource(one.resource)}>{one.resource}</a>
-              <span>
-                {one.host ? `starts on ${one.host}` : `does not start. ${one.reasons.slice(0, 2).join('; ')}`}
-              </span>
-            </li>
-          {:else}
-            <li><span></span><span></span><span>Nothing is known to run there.</span></li>
-          {/each}
-        </ul>
+        <Fates fates={found?.fate ?? []} />
       </section>
     </div>
     <!-- svelte-ignore a11y_no_noninteractive_element_interactions -->
@@ -147,6 +135,8 @@
             <label><input type="radio" bind:group={how} {value} /> {text}</label>
           {/each}
         </fieldset>
+      {:else if isDrill}
+        <p>This is a drill: the host is really switched off and on, but only if its devices answer first.</p>
       {:else}
         <fieldset>
           <legend>And then?</legend>

@@ -1,69 +1,163 @@
 <script lang="ts">
   import { api } from '../api';
+  import { asked } from '../asked.svelte';
   import { cluster } from '../cluster.svelte';
   import { desk } from '../desk.svelte';
-  import { clock, names } from '../model/format';
-  import type { Change } from '../model/types';
+  import Choice from '../forms/Choice.svelte';
+  import { clock, duration, names } from '../model/format';
+  import { namesInEvents } from '../model/resources';
+  import { toHistory, type Route } from '../model/route';
+  import { lanes, stories } from '../model/timeline';
+  import type { Happening, View } from '../model/types';
+  import Lanes from '../parts/Lanes.svelte';
   import Mark from '../parts/Mark.svelte';
+  import PastChanges from '../parts/PastChanges.svelte';
+  import PastPlan from '../parts/PastPlan.svelte';
+  import Waiting from '../parts/Waiting.svelte';
 
-  let changes = $state<Change[] | null>(null);
-  let error = $state('');
-  const version = $derived(cluster.view?.about.version);
+  let { view, route }: { view: View; route: Extract<Route, { page: 'history' }> } = $props();
+  const HOUR_MS = 3_600_000;
+  const [STORIES_SHOWN, CHAIN_SHOWN] = [30, 60];
+  /** The end of the lanes moves on with each event. */
+  const log = asked(
+    () => ({ host: route.host, newest: view.past[0]?.number }),
+    async ({ host }) => ({ ...(await api.events(host)), now: Date.now() }),
+    200,
+  );
+  const all = $derived(log.value?.events ?? []);
+  const from = $derived(Math.max(route.from, all[0]?.wall_ms ?? 0));
+  const to = $derived(route.to || Math.max(log.value?.now ?? 0, (all.at(-1)?.wall_ms ?? 0) + 1000));
+  const events = $derived(all.filter(({ wall_ms: ms }) => ms >= from && ms <= to));
+  const meant = $derived(namesInEvents(view, route.about));
+  const isMeant = (event: Happening) =>
+    !route.about || meant.has(event.resource ?? '') || event.about_host === route.about;
+  const told = $derived(stories(events).filter(({ first, chain }) => [first, ...chain].some(isMeant)));
+  const chosen = $derived(
+    told.find(({ first }) => first.number === route.story) ?? told.find(({ plans }) => plans.length),
+  );
+  const drawn = $derived(
+    lanes(all, from, to).filter(
+      ({ name, isHost }) => !route.about || isHost || meant.has(name) || route.about in view.hosts,
+    ),
+  );
+  let shown = $state(STORIES_SHOWN);
+  let isOpen = $state(false);
 
-  $effect(() => {
-    if (!version) return;
-    api
-      .history()
-      .then((found) => (changes = found))
-      .catch((failed: Error) => (error = failed.message));
+  const sum = $derived.by(() => {
+    const each = (found: (string | null | undefined | false)[]) =>
+      names([...new Set(found.flatMap((one) => one || []))], 4);
+    const lost = each(events.map((one) => one.kind === 'host-lost' && one.about_host));
+    const failed = each(events.map((one) => one.has_failed && one.resource));
+    const since = `Since ${clock(from, cluster.now)}`;
+    return `${since}: ${[lost && `lost ${lost}`, failed && `failures of ${failed}`].filter(Boolean).join('; ') || 'no host was lost, and nothing failed'}.`;
   });
 
-  /** What the cluster does by itself is not undone. */
-  const isUndoable = (change: Change) => change.origin.includes(': ') && !change.undone_by;
+  const go = (change: Partial<typeof route>) => desk.go(toHistory({ ...route, ...change }));
+  const local = (ms: number) =>
+    ms ? new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 16) : '';
+  const headline = ({ kind, text, cause }: Happening) =>
+    kind === 'change' ? `Changed by ${cause}` : cluster.told(kind === 'plan' ? cause : text);
 </script>
 
-<div class="answer-head"><h1>What happened</h1></div>
-<div class="split">
-  <section>
-    <div class="head">
-      <h2>Events</h2>
-      <span>the newest first</span>
-    </div>
-    <ul class="rows log">
-      {#each cluster.view?.past ?? [] as event (event.number)}
-        <li>
-          <time datetime={new Date(event.wall_ms).toISOString()}>{clock(event.wall_ms, cluster.now)}</time>
-          <span>
-            {cluster.told(event.text)}
-            {#if event.cause}<small>{cluster.timed(event.cause)}</small>{/if}
+<div class="answer-head">
+  <h1>What happened{route.about ? ` to ${route.about}` : ''}</h1>
+  {#if log.value}<p>{sum}</p>{/if}
+</div>
+<div class="sentence">
+  <button onclick={() => go({ from: Date.now() - HOUR_MS, to: 0 })}>Last hour</button>
+  <button onclick={() => go({ from: Date.now() - 24 * HOUR_MS, to: 0 })}>Last 24 hours</button>
+  <button onclick={() => go({ from: 0, to: 0, about: '' })}>Everything</button>
+  {#each ['from', 'to'] as const as end (end)}
+    <label>
+      {end}
+      <input
+        type="datetime-local"
+        value={local(route[end])}
+        onchange={(event) => go({ [end]: new Date(event.currentTarget.value).getTime() || 0 })}
+      />
+    </label>
+  {/each}
+  as seen by <Choice
+    label="Whose log"
+    value={log.value?.host ?? route.host}
+    among={Object.keys(view.hosts)}
+    choose={(host) => go({ host, story: 0 })}
+  />
+</div>
+<Waiting on={log} />
+{#if drawn.length}<Lanes
+    lanes={drawn}
+    {to}
+    changes={events.flatMap((one) => (one.kind === 'change' ? one.wall_ms : []))}
+  />{/if}
+<div class="split apart">
+  <div>
+    <section>
+      <div class="head">
+        <h2>What led to what</h2>
+        <span>the newest first</span>
+      </div>
+      {#each told.slice(0, shown) as story (story.first.number)}
+        {const { first, chain } = $derived(story)}
+        {const isBad = $derived(first.kind === 'host-lost' || [first, ...chain].some((one) => one.has_failed))}
+        <div class="story">
+          <Mark
+            mark={isBad ? 'bad' : first.kind === 'change' ? 'change' : 'run'}
+            label={isBad ? 'failure' : first.kind}
+          />
+          <time>{clock(first.wall_ms, cluster.now)}</time>
+          <button
+            class="link"
+            aria-expanded={story === chosen}
+            onclick={() => desk.go(toHistory({ ...route, story: first.number }), true, false)}
+          >
+            {headline(first)}
+          </button>
+          <span class="soft">
+            {chain.length ? duration(((chain.at(-1)?.wall_ms ?? 0) - first.wall_ms) / 1000) : ''}
           </span>
-        </li>
-      {/each}
-    </ul>
-  </section>
-  <section>
-    <div class="head"><h2>Changes of the configuration</h2></div>
-    {#if error}<p class="red">{error}</p>{/if}
-    <ul class="rows undo">
-      {#each changes ?? [] as change (change.version)}
-        <li>
-          <Mark mark="change" label="changed" />
-          <div>
-            <b>{change.origin}</b>
-            <p>
-              {clock(change.wall_ms, cluster.now)}, {change.version}: {names(change.objects, 4) ||
-                'nothing that has a name'}
-            </p>
-          </div>
-          {#if change.undone_by}
-            <span class="soft">undone by {change.undone_by}</span>
-          {:else if isUndoable(change)}
-            <button onclick={() => desk.propose({ change: 'undo', version: change.version })}>Undo…</button>
+          {#if story === chosen}
+            <ol class="chain">
+              {#each chain.slice(0, CHAIN_SHOWN) as event (event.number)}
+                <li>
+                  <span>{((event.wall_ms - first.wall_ms) / 1000).toFixed(1)} s</span><span
+                    class={[{ red: event.has_failed }]}
+                  >
+                    {cluster.told(event.text)}
+                  </span>
+                </li>
+              {:else}<li><span></span><span>Nothing followed from it.</span></li>{/each}
+              {#if chain.length > CHAIN_SHOWN}<li>
+                  <span></span><span>and {chain.length - CHAIN_SHOWN} more</span>
+                </li>{/if}
+            </ol>
           {/if}
-        </li>
-      {:else}
-        {#if changes}<li><p>None on record.</p></li>{/if}
+        </div>
       {/each}
-    </ul>
-  </section>
+      {#if told.length > shown}<button class="quiet" onclick={() => (shown += STORIES_SHOWN)}>
+          Show older ones
+        </button>{/if}
+      <details bind:open={isOpen}>
+        <summary>All {events.filter(isMeant).length} events</summary>
+        <ul class="rows log">
+          {#each isOpen ? events.filter(isMeant).reverse() : [] as event (event.number)}
+            <li>
+              <time datetime={new Date(event.wall_ms).toISOString()}>{clock(event.wall_ms, cluster.now)}</time>
+              <span>
+                {cluster.told(event.text)}
+                {#if event.cause}<small>{cluster.timed(event.cause)}</small>{/if}
+              </span>
+            </li>
+          {/each}
+        </ul>
+      </details>
+    </section>
+    <PastChanges />
+  </div>
+  <div>
+    {#each chosen?.plans.slice(0, 1) ?? [] as event (`${event.host} ${event.number}`)}<PastPlan {event} />{/each}
+    {#if chosen && !chosen.plans.length}<p class="soft">
+        {log.value?.host} has made no plan for this. Plans are in the log of the host that coordinated then.
+      </p>{/if}
+  </div>
 </div>

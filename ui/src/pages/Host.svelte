@@ -7,12 +7,14 @@
   import { menu } from '../model/menu';
   import { resourcesOn } from '../model/resources';
   import { toHost, toResource } from '../model/route';
-  import type { View } from '../model/types';
+  import type { Evidence as Found, View } from '../model/types';
   import Evidence from '../parts/Evidence.svelte';
+  import Fates from '../parts/Fates.svelte';
   import Mark from '../parts/Mark.svelte';
   import Past from '../parts/Past.svelte';
 
   let { view, name }: { view: View; name: string } = $props();
+  let found = $state<Found | null>(null);
   const column = $derived(columns(view, []).find((one) => one.name === name));
   const host = $derived(column?.host);
   const others = $derived(resourcesOn(view, name));
@@ -21,7 +23,7 @@
   const items = $derived(
     menu(view, 'host', name)
       .flat()
-      .filter((item) => !item.why && item.href !== toHost(name)),
+      .filter((item) => !item.why && !item.href?.startsWith(toHost(name))),
   );
 </script>
 
@@ -71,7 +73,7 @@
           {#if !column.rows.length && !others.length}<li><span></span><span>Nothing.</span></li>{/if}
         </ul>
       </section>
-      <Past events={past} />
+      <Past events={past} about={name} />
     </div>
     <div>
       <section>
@@ -93,7 +95,11 @@
           {/if}
         </dl>
       </section>
-      <Evidence {name} />
+      <section id="fails">
+        <div class="head"><h2>If it fails</h2></div>
+        <Fates fates={found?.fate ?? []} />
+      </section>
+      <Evidence {name} bind:found />
     </div>
   </div>
 {:else}

@@ -5,13 +5,15 @@
   import { menuBelow } from '../keys';
   import { lostHosts } from '../model/board';
   import { age, memory } from '../model/format';
+  import { parse } from '../model/language';
   import { machineState, markOf, type Mark as Kind } from '../model/marks';
   import { isBound } from '../model/menu';
-  import { cloneOf, deciding, namesInEvents } from '../model/resources';
-  import { toConsole, toMove, toResource } from '../model/route';
+  import { cloneOf, configured, deciding, namesInEvents } from '../model/resources';
+  import { toConsole, toEdit, toGuest, toMove, toResource } from '../model/route';
   import type { Explained, Standing, View, Would } from '../model/types';
   import Icon from '../parts/Icon.svelte';
   import Mark from '../parts/Mark.svelte';
+  import Said from '../parts/Said.svelte';
   import Past from '../parts/Past.svelte';
 
   let { view, name }: { view: View; name: string } = $props();
@@ -31,6 +33,11 @@
   const isUnknown = $derived(machine?.state === 'unknown');
   const isDown = $derived(!isUnknown && (machine ?? resource)?.condition === 'wrong');
   const clone = $derived(cloneOf(view, name));
+  const members = $derived(
+    Object.entries(view.resources)
+      .filter(([, one]) => one.parent === name)
+      .sort(([, one], [, other]) => one.place - other.place),
+  );
   const names = $derived(namesInEvents(view, name));
   const past = $derived(view.past.filter((event) => names.has(event.resource ?? '')));
   const hasConsole = $derived(desk.route.page === 'resource' && desk.route.hasConsole);
@@ -106,6 +113,7 @@
       {#if machine?.hosts.length}
         <a class="button" href={hasConsole ? toResource(name) : toConsole(name)}>Console</a>
       {/if}
+      <a class="button" href={toEdit(configured(name))}>Edit…</a>
       <button data-name={name} data-kind={machine ? 'machine' : 'resource'} onclick={menuBelow} aria-label="More">
         <Icon name="more" />
       </button>
@@ -176,11 +184,14 @@
       </section>
     {/if}
     <section>
-      <div class="head"><h2>Rules about it</h2></div>
+      <div class="head">
+        <h2>Rules about it</h2>
+        <a href={toEdit(clone ?? name)}>Add or change</a>
+      </div>
       <ul class="rows would">
         {#each explained?.rules ?? [] as rule (rule.id)}
           <li>
-            <pre class="rule">{rule.text}</pre>
+            <Said words={parse(rule.text)} />
             <button onclick={() => desk.propose({ change: 'remove', id: rule.id })} aria-label="Remove {rule.id}">
               Remove
             </button>
@@ -198,9 +209,25 @@
     {/if}
   </div>
   <div>
+    {#if members.length}
+      <section>
+        <div class="head"><h2>What it holds</h2></div>
+        <ul class="rows fate">
+          {#each members as [id, member] (id)}
+            <li data-name={id} data-kind="resource">
+              <Mark mark={markOf(member.condition)} label={member.state} /><a href={toResource(id)}>{id}</a>
+              <span>{member.hosts.join(', ') || member.state}</span>
+            </li>
+          {/each}
+        </ul>
+      </section>
+    {/if}
     {#if machine}
       <section>
-        <div class="head"><h2>What it is</h2></div>
+        <div class="head">
+          <h2>What it is</h2>
+          <a href={toGuest(name)}>Change</a>
+        </div>
         <dl class="facts">
           <dt>Memory</dt>
           <dd>
@@ -217,6 +244,6 @@
         </dl>
       </section>
     {/if}
-    <Past events={past} />
+    <Past events={past} about={configured(name)} />
   </div>
 </div>

@@ -3,10 +3,12 @@
   import { cluster } from '../cluster.svelte';
   import { desk } from '../desk.svelte';
   import { clock } from '../model/format';
+  import { HIDDEN, withoutSecrets } from '../model/language';
   import type { Change, Conflict } from '../model/types';
 
   /** Both versions of an object that two people have changed, with the differences marked. */
   let { conflict }: { conflict: Conflict } = $props();
+  const masked = (text?: string | null) => text && withoutSecrets(text, HIDDEN);
   let theirs = $state<Change>();
 
   $effect(() => {
@@ -40,12 +42,12 @@
   <div class="sides">
     <div>
       <b>Yours</b>
-      {@render version(conflict.ours, conflict.theirs)}
+      {@render version(masked(conflict.ours), masked(conflict.theirs))}
       <button onclick={() => desk.settle(conflict.id)}>Take mine</button>
     </div>
     <div>
       <b>As it is now</b>
-      {@render version(conflict.theirs, conflict.ours)}
+      {@render version(masked(conflict.theirs), masked(conflict.ours))}
       <button onclick={keepTheirs}>Leave it so</button>
     </div>
   </div>

@@ -1,17 +1,18 @@
 <script lang="ts">
   import { cluster } from '../cluster.svelte';
   import { clock } from '../model/format';
+  import { toHistory } from '../model/route';
   import type { Past } from '../model/types';
 
   /** What happened to a host or a resource, the newest first. */
-  let { events }: { events: Past[] } = $props();
+  let { events, about }: { events: Past[]; about: string } = $props();
   const SHOWN = 12;
 </script>
 
 <section>
   <div class="head">
     <h2>What happened to it</h2>
-    <a href="/history">All</a>
+    <a href={toHistory({ about })}>All</a>
   </div>
   <ul class="rows log">
     {#each events.slice(0, SHOWN) as event (event.number)}

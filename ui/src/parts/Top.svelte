@@ -6,14 +6,18 @@
   const PAGES = [
     ['board', 'Board', '/'],
     ['history', 'History', '/history'],
+    ['config', 'Configuration', '/config/resources'],
+    ['site', 'Site', '/site'],
+    ['checks', 'Checks', '/checks'],
   ] as const;
+  const current = $derived(desk.route.page.replace(/^(edit|new)$/, 'config'));
 </script>
 
 <header class="top">
   <a class="cluster" href="/">{cluster.view?.about.cluster ?? 'Hafen'}</a>
   <nav aria-label="Pages">
     {#each PAGES as [page, text, href] (page)}
-      <a {href} aria-current={desk.route.page === page ? 'page' : undefined}><Icon name={page} /><span>{text}</span></a>
+      <a {href} aria-current={current === page ? 'page' : undefined}><Icon name={page} /><span>{text}</span></a>
     {/each}
   </nav>
   <button class="find" onclick={() => (desk.dialog = 'find')} aria-label="Find or do">

@@ -1,4 +1,6 @@
 <script lang="ts">
+  import { SvelteSet } from 'svelte/reactivity';
+
   import { desk } from '../desk.svelte';
   import { columns, onNoHost, type Row } from '../model/board';
   import { isDown, markOf } from '../model/marks';
@@ -11,9 +13,15 @@
   let text = $state('');
   const has = (name: string) => name.toLowerCase().includes(text.trim().toLowerCase());
   const current = $derived('name' in desk.route ? desk.route.name : '');
+  /** The hosts, groups and clones whose content is hidden. */
+  const folded = new SvelteSet<string>();
+  const isFolded = (name: string): boolean => {
+    const parent = view.resources[name]?.parent;
+    return !!parent && (folded.has(parent) || isFolded(parent));
+  };
   const resources = $derived(
     Object.entries(view.resources)
-      .filter(([name]) => has(name))
+      .filter(([name]) => has(name) && (text || !isFolded(name)))
       .sort(([, one], [, other]) => one.place - other.place),
   );
   const none = $derived(onNoHost(view).filter((row) => has(row.name)));
@@ -23,6 +31,14 @@
   }
 </script>
 
+{#snippet fold(name: string)}
+  <button
+    class="fold"
+    aria-label="What {name} holds"
+    aria-expanded={!folded.has(name)}
+    onclick={() => folded.delete(name) || folded.add(name)}
+  ></button>
+{/snippet}
 {#snippet machines(rows: Row[])}
   <ul>
     {#each rows as row (row.name)}
@@ -49,8 +65,9 @@
     <h2 class={[{ red: column.isLost }]} data-name={column.name} data-kind="host">
       {#if column.isLost}<Mark mark="bad" label="lost" />{/if}
       <a href={toHost(column.name)} aria-current={current === column.name ? 'page' : undefined}>{column.name}</a>
+      {#if column.rows.length}{@render fold(column.name)}{/if}
     </h2>
-    {@render machines(column.rows.filter((row) => has(row.name)))}
+    {@render machines(column.rows.filter((row) => has(row.name) && (text || !folded.has(column.name))))}
   {/each}
   {#if none.length}
     <h2>On no host</h2>
@@ -61,6 +78,7 @@
     <ul>
       {#each resources as [name, resource] (name)}
         <li style:--depth={resource.depth}>
+          {#if resource.kind !== 'primitive'}{@render fold(name)}{/if}
           <a
             href={toResource(name)}
             data-name={name}

@@ -2,11 +2,14 @@
   import { api } from '../api';
   import { cluster } from '../cluster.svelte';
   import { desk } from '../desk.svelte';
+  import { fixOf } from '../model/fixes';
   import { duration } from '../model/format';
   import { markOf, type Mark as Kind } from '../model/marks';
   import { inSentences } from '../model/problem';
   import { toFence, toHost, toResource } from '../model/route';
   import type { Problem, Proposal } from '../model/types';
+  import Coded from './Coded.svelte';
+  import Fix from './Fix.svelte';
   import Mark from './Mark.svelte';
 
   let { problems }: { problems: Problem[] } = $props();
@@ -45,18 +48,12 @@
   <ul class="wrong" aria-label="What is wrong">
     {#each shown as problem, at (at)}
       {const { cause, rest } = $derived(inSentences(problem))}
-      {const parts = $derived(
-        rest
-          .map((text) => cluster.told(text))
-          .join(' ')
-          .split('`'),
-      )}
       <li>
         <Mark mark={mark(problem)} label={problem.urgency} />
         <div>
           <b>{cluster.told(cause)}</b>
           <p>
-            {#each parts as part, at (at)}{#if at % 2}<code>{part}</code>{:else}{part}{/if}{/each}
+            <Coded text={rest.map((text) => cluster.told(text)).join(' ')} />
           </p>
           {#if problem.details.length}
             <details>
@@ -82,6 +79,8 @@
           <button onclick={() => desk.propose(proposal)}>{LABELS[proposal.change] ?? 'Mend it'}</button>
         {:else if problem.acknowledges}
           <button onclick={() => acknowledge(problem)}>Take note</button>
+        {:else if fixOf(problem.fix)?.proposal || (!problem.resource && !problem.host && fixOf(problem.fix))}
+          <Fix text={problem.fix} />
         {:else if problem.resource}
           <a class="button" href={toResource(problem.resource)}>Why?</a>
         {:else if problem.host}<a class="button" href={toHost(problem.host)}>Look at {problem.host}</a>

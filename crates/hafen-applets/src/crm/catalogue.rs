@@ -36,11 +36,11 @@ struct Shared {
 
 /// The agents that are installed.
 #[derive(Clone)]
-pub(super) struct Installed(Arc<Shared>);
+pub struct Installed(Arc<Shared>);
 
 impl Installed {
     /// Begins to look for agents.
-    pub(super) fn look() -> Self {
+    pub fn look() -> Self {
         let shared = Arc::new(Shared::default());
         let of_thread = Arc::clone(&shared);
         std::thread::spawn(move || {

@@ -6,12 +6,12 @@ use std::io::IsTerminal;
 use hafen_agents::{AgentClass, AgentName, Agents};
 use hafen_cib::metadata::AgentMetadata;
 
-use super::ra_info;
 use super::shell::{Outcome, Shell, told};
+use super::{editors, ra_info};
 use crate::crm_resource;
 use crate::crm_resource::agent_calls::{self, Call, Task};
 use crate::crm_resource::agents::{CLASSES, all};
-use crate::{fence_metadata, option_lists, output, own_agents};
+use crate::{option_lists, output};
 
 /// How wide a list may be.
 const COLUMNS: usize = 80;
@@ -141,15 +141,7 @@ pub(super) fn agent(shell: &Shell, words: &[&str]) -> Result<AgentName, std::pro
 
 /// What an agent says of itself.
 pub(super) fn metadata(shell: &Shell, agent: &AgentName) -> Result<AgentMetadata, std::process::ExitCode> {
-    let text = match own_agents::is_own(agent) {
-        true => own_agents::metadata(agent),
-        false => output::waited(Agents::default().metadata(agent))
-            .map_err(|failed| shell.report_failure(&failed))?
-            .map_err(|error| error.to_string()),
-    };
-    let text = text.map_err(|why| shell.failed(&why))?;
-    let text = if agent.class == AgentClass::Stonith { fence_metadata::as_told(&text) } else { text };
-    parsed(shell, &agent.to_string(), &text)
+    editors::describe(agent).map_err(|why| shell.failed(&why))
 }
 
 fn parsed(shell: &Shell, name: &str, text: &str) -> Result<AgentMetadata, std::process::ExitCode> {

@@ -53,6 +53,9 @@ pub(crate) enum SiteCommand {
         /// Only restore the files of a change that a reset has interrupted
         #[arg(long)]
         boot: bool,
+        /// Apply the site file that the web console has sent
+        #[arg(long, conflicts_with = "boot")]
+        order: bool,
     },
 }
 

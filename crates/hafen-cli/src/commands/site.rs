@@ -8,8 +8,8 @@ use std::process::ExitCode;
 use anyhow::Context;
 use hafen_applets::guard;
 use hafen_cib::Cib;
-use hafen_operations::{Cluster, HostMode};
-use hafen_setup::site::{self, Apply, Survey, worker};
+use hafen_operations::{Cluster, HostMode, SiteOrder};
+use hafen_setup::site::{self, Apply, Survey, errand, worker};
 use hafen_setup::{Host, disk};
 use hafen_site::{Findings, Plan, Site, Step, Work};
 
@@ -18,10 +18,12 @@ use super::editing::agree;
 use super::setup::this_host;
 use super::text::{difference, wrapped};
 use crate::arguments::{SiteChange, SiteCommand};
-use crate::exit::{NoCluster, WrongInput};
+use crate::exit::{NoCluster, WrongInput, error_text};
 use crate::target;
 
 const DEFAULT_FILE: &str = "site.toml";
+/// The name of a site that is in no file.
+const TEXT: &str = "the site file";
 
 pub(super) fn run(command: SiteCommand) -> anyhow::Result<ExitCode> {
     let host = this_host()?;
@@ -30,9 +32,9 @@ pub(super) fn run(command: SiteCommand) -> anyhow::Result<ExitCode> {
     }
     match command {
         SiteCommand::Init { file } => init(&host, &file)?,
-        SiteCommand::Plan(change) => plan_and_apply(&host, &change, false, None)?,
+        SiteCommand::Plan(change) => of_command_line(&host, &change, false, None)?,
         SiteCommand::Apply { change, overwrite, assent } => {
-            plan_and_apply(&host, &change, overwrite, Some(assent.yes))?
+            of_command_line(&host, &change, overwrite, Some(assent.yes))?
         }
         SiteCommand::Check { file, json } => return check(&host, file.as_deref(), json),
         SiteCommand::Show { history: false } => out!("{}", stored(&site::cluster(&host)?.cib(false)?)?.text),
@@ -49,8 +51,13 @@ pub(super) fn run(command: SiteCommand) -> anyhow::Result<ExitCode> {
                 );
             }
         }
-        SiteCommand::Worker { boot: true } => worker::restore_at_boot(&host)?,
-        SiteCommand::Worker { boot: false } => worker::run(&host)?,
+        SiteCommand::Worker { order: true, .. } => errand::run(&host, |order| {
+            let applied = parsed(order.text.as_bytes(), TEXT)
+                .and_then(|site| plan_and_apply(&host, Some((site, TEXT)), order, Some(true)));
+            applied.inspect_err(|error| eprintln!("{}", error_text(error))).is_ok()
+        })?,
+        SiteCommand::Worker { boot: true, .. } => worker::restore_at_boot(&host)?,
+        SiteCommand::Worker { .. } => worker::run(&host)?,
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -62,14 +69,20 @@ fn stored(cib: &Cib) -> anyhow::Result<Site> {
     Ok(Site::stored(cib).and_then(|site| site.ok_or_else(missing)).map_err(WrongInput)?)
 }
 
+fn parsed(source: impl io::Read, name: &str) -> anyhow::Result<Site> {
+    let refusal = |findings| WrongInput(format!("{name} has mistakes:\n{}", lines(&findings).trim_end()));
+    Ok(Site::read(source).map_err(refusal)?)
+}
+
+fn name_of(file: &Path) -> String {
+    if file == Path::new("-") { TEXT.to_owned() } else { file.display().to_string() }
+}
+
 fn read(file: &Path) -> anyhow::Result<Site> {
-    let site = match file.to_str() {
-        Some("-") => Site::read(io::stdin()),
-        _ => Site::read(File::open(file).with_context(|| file.display().to_string())?),
-    };
-    Ok(site.map_err(|findings| {
-        WrongInput(format!("{} has mistakes:\n{}", file.display(), lines(&findings).trim_end()))
-    })?)
+    match file.to_str() {
+        Some("-") => parsed(io::stdin(), TEXT),
+        _ => parsed(File::open(file).with_context(|| name_of(file))?, &name_of(file)),
+    }
 }
 
 fn lines(findings: &Findings) -> String {
@@ -133,15 +146,31 @@ fn check(host: &Host, file: Option<&Path>, json: bool) -> anyhow::Result<ExitCod
     Ok(if findings.has_errors() { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 
-/// `assent` is none for a plan.
-fn plan_and_apply(
+fn of_command_line(
     host: &Host,
     change: &SiteChange,
     overwrite: bool,
     assent: Option<bool>,
 ) -> anyhow::Result<()> {
     let file = change.file.as_deref().or(Some(Path::new(DEFAULT_FILE)).filter(|file| file.exists()));
-    let given = file.map(read).transpose()?;
+    let (given, name) = (file.map(read).transpose()?, file.map(name_of));
+    let order = SiteOrder {
+        erase: change.erase.clone(),
+        overwrite,
+        origin: target::origin("site apply"),
+        ..SiteOrder::default()
+    };
+    plan_and_apply(host, given.zip(name.as_deref()), &order, assent)
+}
+
+/// `given` is a site with its name, or none for the stored one. `assent` is none for a plan.
+fn plan_and_apply(
+    host: &Host,
+    given: Option<(Site, &str)>,
+    order: &SiteOrder,
+    assent: Option<bool>,
+) -> anyhow::Result<()> {
+    let (given, name) = given.unzip();
     let mut tell = |text: &str| outln!("{text}");
     if assent.is_some() {
         site::await_changes(host, &mut tell)?;
@@ -149,11 +178,16 @@ fn plan_and_apply(
     let mut cluster = site::cluster(host)?;
     let cib = cluster.cib(false)?;
     let site = given.map_or_else(|| stored(&cib), Ok)?;
-    let apply =
-        Apply { host, site: &site, erase: &change.erase, overwrite, origin: target::origin("site apply") };
+    let apply = Apply {
+        host,
+        site: &site,
+        erase: &order.erase,
+        overwrite: order.overwrite,
+        origin: order.origin.clone(),
+    };
     let plan = apply.plan()?;
     if plan.findings.has_errors() {
-        let name = file.map_or_else(|| "the stored site file".to_owned(), |file| file.display().to_string());
+        let name = name.unwrap_or("the stored site file");
         return Err(WrongInput(format!(
             "{name} cannot be applied. Nothing was changed.\n{}",
             lines(&plan.findings).trim_end()

@@ -9,6 +9,7 @@ use std::time::Duration;
 use hafen_lab::heartbeat::History;
 use hafen_lab::{Lab, LabSpec};
 
+use crate::stand::Stand;
 use crate::support::{EXECUTABLE, Place, can_hold_a_lab, guest, hosts, in_ci, shell, up};
 use crate::{Console, PASSWORD, large, settled};
 
@@ -95,13 +96,39 @@ fn markup_stays_text() {
 
 #[test]
 fn groups_clones_and_maintenance() {
+    with_hosts(3, "tests/resources.test.mjs");
+}
+
+#[test]
+fn the_book_in_forms() {
+    with_hosts(3, "tests/configuration.test.mjs");
+}
+
+pub(crate) fn with_hosts(count: u32, tests: &str) {
     if !can_hold_a_lab() || !has_browser() {
         return;
     }
     let place = Place::new();
-    let (lab, _lease) = up(&place, hosts(3));
+    let (lab, _lease) = up(&place, hosts(count));
     settled(&lab);
-    browse("tests/resources.test.mjs", &Console::start(&lab, "host1"), ("HAFEN_LAB", lab.layout().root()));
+    browse(tests, &Console::start(&lab, "host1"), ("HAFEN_LAB", lab.layout().root()));
+}
+
+/// Runs tests against two hosts with Corosync, libvirt and ifupdown. Only host1's libvirt knows the guest vm1.
+pub(crate) fn with_real_hosts(tests: &str) {
+    let Some(stand) = has_browser().then(|| Stand::cluster(2)).flatten() else { return };
+    for n in 1..=2 {
+        let text = format!(
+            "auto eth0 eth1\niface eth0 inet static\n address 10.77.0.{n}/24\niface eth1 inet static\n address 10.77.1.{n}/24"
+        );
+        stand.run(&format!("host{n}"), &format!("echo '{text}' >/etc/network/interfaces"));
+    }
+    let pool = stand.lab.layout().shared().join("pool");
+    stand.run(
+        "host1",
+        &format!("mkdir -m 777 {} && virsh define {}", pool.display(), stand.define(1, |xml| xml)),
+    );
+    browse(tests, &Console::start(&stand.lab, "host1"), ("HAFEN_LAB", stand.lab.layout().root()));
 }
 
 /// Runs tests against three hosts with three guests. The console of host1 offers that of host2 when it is cut off.

@@ -4,17 +4,23 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::State;
+use axum::extract::{Path, State};
+use hafen_cib::Cib;
 use hafen_operations::{ChangedObject, PastChange};
+use hafen_site::Site;
+use hafen_vm::{Guest, virtual_machines};
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use super::configuration::shown;
 use crate::access::User;
 use crate::answers::Refused;
 use crate::server::Console;
 
 /// So many changes are told.
 const CHANGES_MAXIMUM: usize = 50;
+/// After this time a diff is finished roughly.
+const DIFF_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
 
 /// A change that was made.
 #[derive(Debug, Serialize, ToSchema)]
@@ -46,6 +52,35 @@ pub(crate) async fn history(
         })
         .await?;
     Ok(Json(past.into_iter().map(|past| view(past, &hosts)).collect()))
+}
+
+/// What a change did.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct Difference {
+    /// A unified diff of the configuration in the crm language, of the site file, and of the machines' definitions.
+    diff: String,
+}
+
+/// The configuration before and after the change that led to a version.
+#[utoipa::path(get, path = "/api/v1/history/{version}", params(("version" = String, Path)),
+    responses((status = 200, body = Difference), (status = 422, body = Refused)))]
+pub(crate) async fn difference(
+    State(console): State<Arc<Console>>,
+    user: User,
+    Path(version): Path<String>,
+) -> Result<Json<Difference>, Refused> {
+    let found = console.work(&user, move |cluster| {
+        let (before, after) = cluster.around(&version)?;
+        let text = |cib: &Cib| {
+            let guests = virtual_machines(cib).into_iter().filter_map(|vm| Guest::stored(cib, &vm.id)?.ok());
+            let site = Site::stored(cib).ok().flatten().unwrap_or_default().text;
+            shown(cib, []) + &site + &guests.map(|guest| guest.text + "\n").collect::<String>()
+        };
+        let (before, after) = (text(&before), text(&after));
+        let diff = similar::TextDiff::configure().timeout(DIFF_TIMEOUT).diff_lines(&before, &after);
+        Ok(Difference { diff: diff.unified_diff().context_radius(2).to_string() })
+    });
+    found.await.map(Json)
 }
 
 /// `hosts`: their names by their ids.

@@ -6,9 +6,9 @@ use std::time::Duration;
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
-use hafen_operations::{Cluster, Failure, Fence, fencing_words};
+use hafen_operations::{Cluster, Drilled, Failure, Fence, fencing_words};
 use hafen_protocol::client::{Advice, FenceCheck, LinkReport, Reply, Request};
-use hafen_scheduler::{Fate, forecast};
+use hafen_scheduler::{Fate, ResourceForecast, forecast};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -70,6 +70,10 @@ pub(crate) struct FateView {
 pub(crate) struct DeviceAnswer {
     device: String,
     by: String,
+    /// The host that it was asked about.
+    target: Option<String>,
+    /// Some devices cannot be asked from this host.
+    was_tried: bool,
     succeeded: bool,
     answer: String,
     took_ms: u64,
@@ -96,6 +100,9 @@ pub(crate) struct FenceOrder {
     /// It stays off.
     #[serde(default)]
     off: bool,
+    /// It is a drill: the devices are asked first, and nothing is switched unless they all answer.
+    #[serde(default)]
+    drill: bool,
 }
 
 /// What came of it.
@@ -121,10 +128,8 @@ fn found(cluster: &mut Cluster, name: &str) -> Result<Evidence, Refused> {
     let host = known.ok_or_else(|| Failure::NoSuchHost(name.to_owned()))?;
     let asks = asks_for(&picture.status.advice, name);
     let fencings = picture.fencings.iter().rev().filter(|record| record.target == name).take(5);
-    let fates = forecast(&cib, now_ms() / 1_000, &[name.to_owned()]).resources.into_iter();
-    let mut fates: Vec<_> = fates.filter(|one| one.from == name && one.class != "stonith").collect();
-    // Who does not start again is named first.
-    fates.sort_by_key(|one| !matches!(one.fate, Fate::Nowhere { .. }));
+    let mut lost = forecast(&cib, now_ms() / 1_000, &[name.to_owned()]).resources;
+    lost.retain(|one| one.from == name);
     Ok(Evidence {
         host: name.to_owned(),
         state: host.state.clone(),
@@ -139,20 +144,27 @@ fn found(cluster: &mut Cluster, name: &str) -> Result<Evidence, Refused> {
             })
             .collect(),
         asks,
-        fate: fates
-            .into_iter()
-            .map(|one| {
-                let (host, reasons) = match one.fate {
-                    Fate::Starts { host } | Fate::Waits { host, .. } => (Some(host), Vec::new()),
-                    Fate::GoesOnWithout { hosts } => {
-                        (None, vec![format!("Its other instances keep running on {}", hosts.join(", "))])
-                    }
-                    Fate::Nowhere { reasons } => (None, reasons.iter().map(ToString::to_string).collect()),
-                };
-                FateView { resource: one.resource, host, reasons }
-            })
-            .collect(),
+        fate: fates(lost),
     })
+}
+
+/// Who does not start again comes first.
+pub(crate) fn fates(mut fates: Vec<ResourceForecast>) -> Vec<FateView> {
+    fates.retain(|one| one.class != "stonith");
+    fates.sort_by_key(|one| !matches!(one.fate, Fate::Nowhere { .. }));
+    fates
+        .into_iter()
+        .map(|one| {
+            let (host, reasons) = match one.fate {
+                Fate::Starts { host } | Fate::Waits { host, .. } => (Some(host), Vec::new()),
+                Fate::GoesOnWithout { hosts } => {
+                    (None, vec![format!("Its other instances keep running on {}", hosts.join(", "))])
+                }
+                Fate::Nowhere { reasons } => (None, reasons.iter().map(ToString::to_string).collect()),
+            };
+            FateView { resource: one.resource, host, reasons }
+        })
+        .collect()
 }
 
 const PROCEED: &str = "proceed-without";
@@ -188,13 +200,14 @@ pub(crate) async fn ask_devices(
     Ok(Json(asked.await?.into_iter().map(answer).collect()))
 }
 
-fn answer(check: FenceCheck) -> DeviceAnswer {
-    let FenceCheck { device, by, succeeded, answer, took_ms, .. } = check;
-    DeviceAnswer { device, by, succeeded, answer, took_ms }
+pub(crate) fn answer(check: FenceCheck) -> DeviceAnswer {
+    let was_tried = check.was_tried();
+    let FenceCheck { device, by, target, succeeded, answer, took_ms, .. } = check;
+    DeviceAnswer { device, by, target, was_tried, succeeded, answer, took_ms }
 }
 
-/// Nobody acts on a host whose name they did not type.
-fn typed(host: &str, typed: &str) -> Result<(), Refused> {
+/// Nobody fences a host or deletes a machine whose name they did not type.
+pub(crate) fn typed(host: &str, typed: &str) -> Result<(), Refused> {
     match typed == host {
         true => Ok(()),
         false => {
@@ -243,10 +256,22 @@ pub(crate) async fn fence(
     Json(order): Json<FenceOrder>,
 ) -> Result<Json<Said>, Refused> {
     typed(&host, &order.typed)?;
-    let how = if order.off { Fence::Off } else { Fence::Reboot };
+    let how = if order.off && !order.drill { Fence::Off } else { Fence::Reboot };
     user.note(format_args!("fences {host} ({})", how.as_str()));
     let said = console.work(&user, move |cluster| {
-        let record = cluster.fence(&host, how, FENCING_SHOWN_WITHIN)?;
+        let record = match order.drill.then(|| cluster.drill(&host, FENCING_SHOWN_WITHIN)).transpose()? {
+            None => cluster.fence(&host, how, FENCING_SHOWN_WITHIN)?,
+            Some(Drilled::Fenced(record)) => record,
+            Some(Drilled::Refused(checks)) => {
+                let answers: String =
+                    checks.iter().map(|one| format!(" {}: {}.", one.device, one.answer)).collect();
+                return Err(Refused::new(
+                    StatusCode::UNPROCESSABLE_ENTITY,
+                    "invalid",
+                    format!("Nothing was switched.{answers}"),
+                ));
+            }
+        };
         Ok(record.map_or_else(|| format!("{host} is being fenced"), |record| fencing_words(&record).1))
     });
     Ok(Json(Said { text: said.await? }))

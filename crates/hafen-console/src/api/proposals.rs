@@ -23,8 +23,9 @@ const ATTEMPTS: u32 = 20;
 /// Changes to look at or to make.
 #[derive(Debug, Clone, Deserialize, ToSchema)]
 pub(crate) struct Proposed {
-    /// Each has `change` (`move`, `clear`, `start`, `stop`, `restart`, `manage`, `unmanage`, `clean-up`, `online`, `standby`, `maintenance`, `remove`,
-    /// `undo`) and what it is about (`resource`, `host`, `until`, `id`, `version`).
+    /// Each has `change` (`move`, `ban`, `clear`, `start`, `stop`, `restart`, `manage`, `unmanage`, `maintain`, `end-maintenance`, `clean-up`, `online`,
+    /// `standby`, `maintenance`, `remove`, `undo`) and what it is about (`resource`, `host`, `until`, `id`, `version`). `configure` has a `text` in the crm
+    /// language, and the ids of the objects that it `replaces`.
     #[schema(value_type = Vec<Object>)]
     proposals: Vec<Proposal>,
     /// The version of the configuration that they were thought of with.
@@ -39,6 +40,15 @@ pub(crate) struct Proposed {
     /// How many resources will be stopped, in the words of who applies it; needed where it is more than one.
     #[serde(default)]
     stops: Option<usize>,
+    /// Apply them although the outcome has `errors`.
+    #[serde(default)]
+    force: bool,
+}
+
+impl Proposed {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.proposals.is_empty()
+    }
 }
 
 /// What the loss of a host would leave without a place.
@@ -56,6 +66,18 @@ pub(crate) struct NextFailure {
     then: Vec<StrandedView>,
 }
 
+impl NextFailure {
+    pub(crate) fn of(considered: Considered) -> Result<Self, Failure> {
+        let view = |all: Vec<Stranded>| {
+            all.into_iter().map(|one| StrandedView { host: one.host, resources: one.resources }).collect()
+        };
+        let after = (considered.before != considered.after).then(|| considered.lasting());
+        let now = Cluster::of_draft(considered.before).stranded()?;
+        let then = after.map_or_else(|| Ok(now.clone()), |after| Cluster::of_draft(after).stranded())?;
+        Ok(Self { now: view(now), then: view(then) })
+    }
+}
+
 /// What was made.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct Applied {
@@ -66,7 +88,7 @@ pub(crate) struct Applied {
     left: Option<String>,
 }
 
-fn considered(cluster: &mut Cluster, proposed: &Proposed) -> Result<Considered, Refused> {
+pub(crate) fn considered(cluster: &mut Cluster, proposed: &Proposed) -> Result<Considered, Refused> {
     if proposed.proposals.len() > PROPOSALS_MAXIMUM {
         let text = format!("These are more than {PROPOSALS_MAXIMUM} changes: apply some of them first");
         return Err(Refused::new(StatusCode::UNPROCESSABLE_ENTITY, "too-many", text));
@@ -105,18 +127,7 @@ pub(crate) async fn next_failure(
     user: User,
     Json(proposed): Json<Proposed>,
 ) -> Result<Json<NextFailure>, Refused> {
-    let view = |all: Vec<Stranded>| {
-        all.into_iter().map(|one| StrandedView { host: one.host, resources: one.resources }).collect()
-    };
-    let found = console.work(&user, move |cluster| {
-        let considered = considered(cluster, &proposed)?;
-        let after = considered.lasting();
-        let now = Cluster::of_draft(considered.before).stranded()?;
-        let then =
-            if proposed.proposals.is_empty() { now.clone() } else { Cluster::of_draft(after).stranded()? };
-        Ok(NextFailure { now: view(now), then: view(then) })
-    });
-    found.await.map(Json)
+    console.work(&user, move |cluster| Ok(NextFailure::of(considered(cluster, &proposed)?)?)).await.map(Json)
 }
 
 /// Makes changes, all or none. `seen` says which outcome they were agreed to with; where they would lead to another one now, nothing is made.
@@ -176,8 +187,14 @@ fn agreed(proposed: &Proposed, outcome: Outcome) -> Result<Outcome, Refused> {
         );
     }
     if proposed.seen.as_deref() != Some(&outcome.seen) {
-        let text = "This would lead to something else now than what was looked at: look again";
-        return refused("outcome", text, outcome);
+        return Err(Refused { outcome: Some(Box::new(outcome)), ..Refused::look_again() });
+    }
+    if !outcome.errors.is_empty() && !proposed.force {
+        return refused(
+            "errors",
+            "This configuration has errors: correct them, or apply it with force",
+            outcome,
+        );
     }
     if outcome.stopped > 1 && proposed.stops != Some(outcome.stopped) {
         return refused("stops", "This stops more than one resource: say how many", outcome);

@@ -68,6 +68,11 @@ impl Filter {
         Ok(filter)
     }
 
+    /// Lets these objects through, whatever their ids look like. Without any, it lets all through.
+    pub fn of_ids(ids: impl IntoIterator<Item = String>) -> Filter {
+        Filter { terms: ids.into_iter().map(|id| vec![Term::Id(id)]).collect(), obscured: Vec::new() }
+    }
+
     /// Hide the values of names that match a pattern with `*` and `?`.
     #[must_use]
     pub fn hiding(mut self, pattern: &str) -> Filter {

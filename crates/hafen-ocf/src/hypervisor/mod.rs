@@ -4,6 +4,7 @@
 pub(crate) mod console;
 mod files;
 mod grow;
+mod inquiry;
 mod offers;
 mod volumes;
 
@@ -95,6 +96,7 @@ fn answer(question: Question, files: &mut Files, attached: &mut Option<File>) ->
         Question::Make(file) => json(files.make(&file)),
         Question::DiskSize(guest, target) => json(grow::size_mib(&guest, &target)),
         Question::Grow(guest, target, mib) => json(grow::grow(&guest, &target, mib)),
+        Question::Host(asked) => inquiry::answer(asked),
         Question::Keep => {
             files.keep();
             Ok(Value::Null)

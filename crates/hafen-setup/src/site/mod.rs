@@ -4,6 +4,7 @@
 
 mod apply;
 mod disks;
+pub mod errand;
 mod gather;
 mod space;
 mod steps;
@@ -204,11 +205,18 @@ impl Survey {
 
 /// How the hosts differ from a site, and what would not survive a failure.
 pub fn check(host: &Host, site: &Site, cib: &Cib) -> Result<Findings, SetupError> {
-    let survey = Survey::take(host, Some(site))?;
+    Ok(judged(host, site, cib, &Survey::take(host, Some(site))?))
+}
+
+fn unanswered(survey: &Survey) -> Findings {
+    let mut findings = Findings::default();
+    survey.silent.iter().for_each(|(name, error)| findings.warning(0, name, NOT_CHECKED, error.to_string()));
+    findings
+}
+
+fn judged(host: &Host, site: &Site, cib: &Cib, survey: &Survey) -> Findings {
     let mut findings = hafen_site::check(site, &survey.hosts, cib);
-    for (name, error) in &survey.silent {
-        findings.warning(0, name, NOT_CHECKED, error.to_string());
-    }
+    findings.0.extend(unanswered(survey).0);
     for (name, pool) in &site.pools {
         match space(pool) {
             Ok(space) => space
@@ -221,5 +229,34 @@ pub fn check(host: &Host, site: &Site, cib: &Cib) -> Result<Findings, SetupError
         }
     }
     findings.0.sort_by_key(|one| !one.is_error);
-    Ok(findings)
+    findings
+}
+
+/// The hosts' links and disks, without anything secret, and how they differ from the stored site.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Overview {
+    /// Those that answered.
+    pub hosts: Vec<Facts>,
+    /// Whether it is an error, what is wrong, and what to do.
+    pub findings: Vec<(bool, String, String)>,
+}
+
+/// Looks at all hosts.
+pub fn overview(host: &Host) -> Result<Overview, SetupError> {
+    let cib = cluster(host)?.cib(false).map_err(|failure| SetupError::state(failure.to_string(), ""))?;
+    let site = Site::stored(&cib).map_err(|why| SetupError::state(why, ""))?;
+    let survey = Survey::take(host, site.as_ref())?;
+    let findings = site.map_or_else(|| unanswered(&survey), |site| judged(host, &site, &cib, &survey));
+    let public = |Facts { host, manager, links, sessions, disks, .. }| Facts {
+        host,
+        manager,
+        links,
+        sessions,
+        disks,
+        ..Facts::default()
+    };
+    Ok(Overview {
+        hosts: survey.hosts.into_iter().map(public).collect(),
+        findings: findings.0.into_iter().map(|one| (one.is_error, one.text(), one.fix)).collect(),
+    })
 }

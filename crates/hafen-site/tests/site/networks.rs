@@ -84,7 +84,7 @@ fn only_what_changes_is_restarted() {
         "ip link delete dev dmz",
         "ifdown --force bond0.30",
         "ip link delete dev bond0.30",
-        "ifup --force bond0.31",
+        "ifup bond0.31",
         "ifup --force dmz",
     ];
     assert_eq!(commands(&changed.works[0].2.steps), expected);

@@ -1,0 +1,44 @@
+//! What the shell knows about agents and about mistakes, for other editors of the configuration.
+
+use std::collections::BTreeSet;
+
+use hafen_agents::{AgentClass, AgentName, Agents};
+use hafen_cib::Cib;
+use hafen_cib::checks::wrong_values;
+use hafen_cib::metadata::AgentMetadata;
+
+pub use super::catalogue::Installed;
+use super::findings::Findings;
+use crate::crm_resource::agents::{CLASSES, all};
+use crate::{fence_metadata, output, own_agents};
+
+/// The agents that this host has, with those that are part of this program.
+#[must_use]
+pub fn agents() -> BTreeSet<String> {
+    let installed = CLASSES.iter().flat_map(|(_, class)| all(*class)).map(|agent| agent.to_string());
+    let own = hafen_ocf::RESOURCE_AGENTS.map(|kind| format!("ocf:hafen:{kind}"));
+    installed.chain(own).chain(["stonith:meatware", "stonith:null"].map(str::to_owned)).collect()
+}
+
+/// What an agent says about itself.
+pub fn describe(agent: &AgentName) -> Result<AgentMetadata, String> {
+    let text = match own_agents::is_own(agent) {
+        true => own_agents::metadata(agent)?,
+        false => {
+            let asked = output::waited(Agents::default().metadata(agent));
+            asked.map_err(|_| format!("{agent} cannot be asked now"))?.map_err(|error| error.to_string())?
+        }
+    };
+    let text = if agent.class == AgentClass::Stonith { fence_metadata::as_told(&text) } else { text };
+    AgentMetadata::parse(&text).map_err(|error| format!("the metadata of {agent} cannot be read: {error}"))
+}
+
+/// What `commit` says about a change: the errors, which need force, and the warnings.
+#[must_use]
+pub fn findings(before: &Cib, after: &Cib) -> (Vec<String>, Vec<String>) {
+    let (found, known) = (Findings::of(before, after), wrong_values(before));
+    let wrong =
+        wrong_values(after).into_iter().filter(|value| !known.contains(value)).map(|value| value.to_string());
+    let bare = |line: String| line.trim_start_matches("error: ").trim_start_matches("warning: ").to_owned();
+    (wrong.chain(found.errors).map(bare).collect(), found.warnings.into_iter().map(bare).collect())
+}

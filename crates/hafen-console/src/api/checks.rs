@@ -1,0 +1,203 @@
+//! Whether the cluster would survive the next failure: findings, capacity, recovery times and fence drills.
+
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::State;
+use hafen_operations::{Failure, Inquiry, fencing_words, shortening};
+use hafen_protocol::client::FenceOutcome;
+use hafen_protocol::message::ProofLevel;
+use hafen_scheduler::budget::Budget;
+use hafen_scheduler::capacity::{CPU, MEMORY};
+use hafen_setup::check::{Level, Line};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use super::hosts::{DeviceAnswer, answer};
+use super::site::here;
+use crate::access::User;
+use crate::answers::Refused;
+use crate::server::Console;
+
+/// A line of `hafen check`.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct Finding {
+    /// `ok`, `advice`, `warning` or `error`.
+    #[schema(value_type = String)]
+    level: Level,
+    topic: &'static str,
+    what: String,
+    fix: String,
+}
+
+impl Finding {
+    pub(crate) fn of_site(is_error: bool, what: String, fix: String) -> Self {
+        Self { level: if is_error { Level::Error } else { Level::Warning }, topic: "site", what, fix }
+    }
+}
+
+/// Whether all machines have a place after the loss of hosts.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct CapacityView {
+    hosts_lost: usize,
+    hosts: Vec<LoadView>,
+    findings: Vec<Finding>,
+}
+
+/// What the machines of a host are given, and what it has.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct LoadView {
+    host: String,
+    memory_mib: i64,
+    total_memory_mib: Option<i64>,
+    cpus: i64,
+    total_cpus: Option<i64>,
+}
+
+/// What follows the loss of a host.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct Recovery {
+    host: String,
+    /// The resource that runs again last; none if nothing starts elsewhere.
+    last: Option<String>,
+    expected_ms: u64,
+    worst_ms: u64,
+    parts: Vec<PartOfRecovery>,
+    /// What would shorten the largest part.
+    advice: Option<String>,
+    /// What is not counted.
+    gaps: Vec<String>,
+    /// Its last fencing by devices, in a drill or in earnest.
+    fenced: Option<Fenced>,
+}
+
+/// A part of the time.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct PartOfRecovery {
+    what: String,
+    duration_ms: u64,
+    /// It was measured, and is not only what a timeout allows.
+    is_seen: bool,
+}
+
+/// A fencing.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct Fenced {
+    began_ms: u64,
+    succeeded: bool,
+    text: String,
+}
+
+/// The findings of `hafen check --no-fencing` on this host.
+#[utoipa::path(get, path = "/api/v1/checks/findings", responses((status = 200, body = [Finding]), (status = 403, body = Refused)))]
+pub(crate) async fn findings(
+    State(console): State<Arc<Console>>,
+    user: User,
+) -> Result<Json<Vec<Finding>>, Refused> {
+    let lines: Vec<Line> = console.work(&user, |cluster| Ok(here(cluster, Inquiry::Check)?)).await?;
+    Ok(Json(
+        lines
+            .into_iter()
+            .map(|one| Finding { level: one.level, topic: one.topic.name(), what: one.what, fix: one.mend })
+            .collect(),
+    ))
+}
+
+/// As `hafen capacity`.
+#[utoipa::path(get, path = "/api/v1/checks/capacity", responses((status = 200, body = CapacityView)))]
+pub(crate) async fn capacity(
+    State(console): State<Arc<Console>>,
+    user: User,
+) -> Result<Json<CapacityView>, Refused> {
+    let report = console.work(&user, |cluster| Ok(cluster.capacity(None)?)).await?;
+    let warning = |what, fix| Finding { level: Level::Warning, topic: "capacity", what, fix };
+    let mut findings: Vec<Finding> =
+        report.shortfalls.iter().map(|(one, advice)| warning(one.to_string(), advice.join(". "))).collect();
+    findings.extend(
+        report.unsized_vms.iter().map(|vm| {
+            warning(format!("the size of {vm} is not known"), format!("Run `hafen vm import {vm}`"))
+        }),
+    );
+    if !report.keeps_quorum() {
+        findings.push(warning(
+            "the remaining hosts would have no quorum".to_owned(),
+            "See `hafen quorum`".to_owned(),
+        ));
+    }
+    let hosts = report.hosts.into_iter().map(|one| LoadView {
+        memory_mib: one.used.get(MEMORY).copied().unwrap_or(0),
+        total_memory_mib: one.total.get(MEMORY).copied(),
+        cpus: one.used.get(CPU).copied().unwrap_or(0),
+        total_cpus: one.total.get(CPU).copied(),
+        host: one.host,
+    });
+    Ok(Json(CapacityView { hosts_lost: report.hosts_lost, hosts: hosts.collect(), findings }))
+}
+
+fn recovery(budget: Budget, fenced: Option<Fenced>) -> Recovery {
+    let longest = budget.longest();
+    let parts = longest.into_iter().flat_map(|one| &one.expected.parts).filter(|part| part.duration_ms > 0);
+    Recovery {
+        last: longest.map(|one| one.resource.clone()),
+        expected_ms: longest.map_or(0, |one| one.expected.total_ms),
+        worst_ms: longest.map_or(0, |one| one.worst.total_ms),
+        parts: parts
+            .map(|part| PartOfRecovery {
+                what: part.what.clone(),
+                duration_ms: part.duration_ms,
+                is_seen: part.seen,
+            })
+            .collect(),
+        advice: longest
+            .and_then(|one| one.expected.largest())
+            .map(|part| format!("The largest part is {}: {}", part.what, shortening(part))),
+        host: budget.host,
+        gaps: budget.gaps,
+        fenced,
+    }
+}
+
+/// As `hafen budget`, with the last fencing of each host.
+#[utoipa::path(get, path = "/api/v1/checks/recovery", responses((status = 200, body = [Recovery])))]
+pub(crate) async fn recoveries(
+    State(console): State<Arc<Console>>,
+    user: User,
+) -> Result<Json<Vec<Recovery>>, Refused> {
+    let found = console.work(&user, |cluster| {
+        let (picture, _) = cluster.look()?;
+        let detection = here(cluster, Inquiry::Detection)
+            .map_err(|why| format!("the time until a loss is noticed ({why})"));
+        let hosts: Vec<&str> = picture.status.hosts.iter().map(|host| host.name.as_str()).collect();
+        let fenced = |host: &str| {
+            let mut records = picture
+                .fencings
+                .iter()
+                .rev()
+                .filter(|one| one.ended_ms.is_some() && one.proof != Some(ProofLevel::Human));
+            let last = records.find(|one| one.target == host && one.action != "on")?;
+            Some(Fenced {
+                began_ms: last.began_ms,
+                succeeded: last.outcome == FenceOutcome::Succeeded,
+                text: fencing_words(last).1,
+            })
+        };
+        let budgets = cluster.budgets(&hosts, detection)?.into_iter();
+        Ok(budgets
+            .map(|budget| (fenced(&budget.host), budget))
+            .map(|(fenced, budget)| recovery(budget, fenced))
+            .collect())
+    });
+    found.await.map(Json)
+}
+
+/// Asks all fence devices whether they work, as `hafen fence drill` does. Nothing is switched.
+#[utoipa::path(post, path = "/api/v1/checks/devices", responses((status = 200, body = [DeviceAnswer])))]
+pub(crate) async fn devices(
+    State(console): State<Arc<Console>>,
+    user: User,
+) -> Result<Json<Vec<DeviceAnswer>>, Refused> {
+    let checks = console
+        .work(&user, |cluster| Ok(cluster.running()?.fence_drill(None).map_err(Failure::from)?))
+        .await?;
+    Ok(Json(checks.into_iter().map(answer).collect()))
+}

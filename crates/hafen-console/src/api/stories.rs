@@ -1,0 +1,245 @@
+//! The event log with its causes, and the plans of the past.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::{Path, Query, State};
+use axum::http::StatusCode;
+use hafen_cib::Cib;
+use hafen_operations::{Cluster, Failure, Inquiry};
+use hafen_protocol::client::{Event, EventResult};
+use hafen_scheduler::{ActionKind, Plan, forecast, schedule};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::configuration::shown;
+use super::hosts::{FateView, fates};
+use crate::access::User;
+use crate::answers::Refused;
+use crate::past::{PastView, is_told};
+use crate::server::Console;
+
+/// So many steps of a plan are drawn.
+const STEPS_MAXIMUM: usize = 200;
+/// A saved input has the second in which it was planned, and its event may come in the next.
+const SAME_PLAN_SECONDS: u64 = 2;
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct Whose {
+    host: Option<String>,
+}
+
+/// A host's event log, the oldest first.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct Log {
+    host: String,
+    events: Vec<Happening>,
+}
+
+/// An event, and what it belongs to.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct Happening {
+    #[serde(flatten)]
+    told: PastView,
+    /// The number of its first cause; its own if it has none.
+    story: u64,
+    operation: Option<String>,
+    has_failed: bool,
+    transition: Option<u64>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct Then {
+    at: u64,
+    lost: Option<String>,
+}
+
+/// A transition, planned again from its saved input.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct PastPlan {
+    /// Without monitors and notifications.
+    steps: Vec<PlanStep>,
+    /// How many more steps there are.
+    more: usize,
+    /// The configuration then, in the crm language.
+    configuration: String,
+    /// What would have become of the resources if the host `lost` had failed then.
+    fate: Vec<FateView>,
+    /// Whether more than half of the hosts would have been left.
+    keeps_majority: bool,
+}
+
+/// A step of a plan.
+#[derive(Debug, PartialEq, Serialize, ToSchema)]
+pub(crate) struct PlanStep {
+    id: u32,
+    /// `fence`, or the operation.
+    task: String,
+    subject: String,
+    host: Option<String>,
+    /// The steps that it waits for.
+    after: BTreeSet<u32>,
+}
+
+/// Each host keeps its own log and inputs. Another host's need write permission for all resources.
+fn is_own(cluster: &mut Cluster, host: &str) -> Result<bool, Failure> {
+    Ok(cluster.running()?.status()?.host == host)
+}
+
+fn happenings(events: &[Event]) -> Vec<Happening> {
+    let mut stories: BTreeMap<u64, u64> = BTreeMap::new();
+    let mut told = Vec::new();
+    for event in events {
+        let story =
+            event.causes.iter().rev().find_map(|cause| stories.get(cause)).copied().unwrap_or(event.number);
+        // A change of the view says nothing by itself.
+        if event.kind != "view" {
+            stories.insert(event.number, story);
+        }
+        if is_told(event) || event.kind == "plan" {
+            let has_failed = event.result == Some(EventResult::Failed);
+            told.push(Happening {
+                told: event.into(),
+                story,
+                operation: event.operation.clone(),
+                has_failed,
+                transition: event.transition,
+            });
+        }
+    }
+    told
+}
+
+/// The last 4,096 events of a host, without routine. By default that is the coordinator, which also has the plans.
+#[utoipa::path(get, path = "/api/v1/events", params(("host" = Option<String>, Query)),
+    responses((status = 200, body = Log), (status = 403, body = Refused)))]
+pub(crate) async fn events(
+    State(console): State<Arc<Console>>,
+    user: User,
+    Query(whose): Query<Whose>,
+) -> Result<Json<Log>, Refused> {
+    let (own, name) = (Arc::clone(&console), user.name.clone());
+    let found = console.work(&user, move |cluster| {
+        let status = cluster.running()?.status().map_err(Failure::from)?;
+        if let Some(host) = whose.host.clone().or(status.coordinator).filter(|host| *host != status.host) {
+            match cluster.inquire::<Vec<Event>>(&host, Inquiry::Events) {
+                Err(_) if whose.host.is_none() => {}
+                events => return Ok(Log { host, events: happenings(&events?) }),
+            }
+        }
+        let events = own
+            .connect(&name, crate::server::ANSWER_TIMEOUT)
+            .and_then(|client| client.events(None, false)?.collect::<Result<Vec<_>, _>>());
+        Ok(Log { host: status.host, events: happenings(&events.map_err(Failure::from)?) })
+    });
+    found.await.map(Json)
+}
+
+fn steps(plan: &Plan) -> Vec<PlanStep> {
+    let inputs: BTreeMap<u32, &[u32]> =
+        plan.actions.iter().map(|action| (action.id, &action.inputs[..])).collect();
+    let steps = plan.actions.iter().filter_map(|action| {
+        let (task, subject, host) = match &action.kind {
+            ActionKind::Fence { target, .. } => ("fence", &target.uname, None),
+            ActionKind::Resource { task, .. }
+                if ["monitor", "notify", "cancel", "delete"].contains(&task.as_str()) =>
+            {
+                return None;
+            }
+            ActionKind::Resource { resource, task, .. } => {
+                (task.as_str(), &resource.id, action.node.as_ref().map(|node| node.uname.clone()))
+            }
+            _ => return None,
+        };
+        Some(PlanStep {
+            id: action.id,
+            task: task.to_owned(),
+            subject: subject.clone(),
+            host,
+            after: BTreeSet::new(),
+        })
+    });
+    let mut steps: Vec<PlanStep> = steps.collect();
+    let drawn: BTreeSet<u32> = steps.iter().map(|step| step.id).collect();
+    for step in steps.iter_mut().take(STEPS_MAXIMUM) {
+        let (mut open, mut seen) = (vec![step.id], BTreeSet::new());
+        while let Some(id) = open.pop() {
+            for &input in
+                inputs.get(&id).copied().unwrap_or_default().iter().filter(|input| seen.insert(**input))
+            {
+                if drawn.contains(&input) {
+                    step.after.insert(input);
+                } else {
+                    open.push(input);
+                }
+            }
+        }
+    }
+    steps
+}
+
+/// A transition that a host planned at the time `at` (milliseconds). Each host keeps the last 100.
+#[utoipa::path(get, path = "/api/v1/hosts/{host}/plans/{number}",
+    params(("host" = String, Path), ("number" = u64, Path), ("at" = u64, Query), ("lost" = Option<String>, Query)),
+    responses((status = 200, body = PastPlan), (status = 404, body = Refused)))]
+pub(crate) async fn plan(
+    State(console): State<Arc<Console>>,
+    user: User,
+    Path((host, number)): Path<(String, u64)>,
+    Query(then): Query<Then>,
+) -> Result<Json<PastPlan>, Refused> {
+    let found = console.work(&user, move |cluster| {
+        let xml: String = match is_own(cluster, &host)? {
+            true => cluster.running()?.transition_input(number).map_err(Failure::from)?,
+            false => cluster.inquire(&host, Inquiry::Input(number))?,
+        };
+        let cib = Cib::parse(&xml).map_err(|error| Failure::Unreadable(error.to_string()))?;
+        // A daemon counts from its start, so a later plan may have the same number.
+        let date = cib.root().attribute("execution-date").and_then(|date| date.parse::<u64>().ok());
+        let gone = || {
+            Refused::new(
+                StatusCode::NOT_FOUND,
+                "not-found",
+                format!("{host} does not keep that plan any more"),
+            )
+        };
+        let date = date.filter(|date| date.abs_diff(then.at / 1000) <= SAME_PLAN_SECONDS).ok_or_else(gone)?;
+        let mut steps = steps(&schedule(&cib, date));
+        let more = steps.len().saturating_sub(STEPS_MAXIMUM);
+        steps.truncate(STEPS_MAXIMUM);
+        let is_left = |state: &hafen_cib::Element<'_>| {
+            !matches!(state.attribute("in_ccm"), None | Some("false" | "0"))
+                && state.attribute("uname") != then.lost.as_deref()
+        };
+        let keeps_majority = 2 * cib.node_states().filter(is_left).count() > cib.configured_nodes().count();
+        let fate = then.lost.map(|lost| fates(forecast(&cib, date, &[lost]).resources)).unwrap_or_default();
+        Ok(PastPlan { steps, more, configuration: shown(&cib, []), fate, keeps_majority })
+    });
+    found.await.map(Json)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_follows_a_lost_host_is_one_story() {
+        let all = [
+            ("view", vec![]),
+            ("host-lost", vec![1]),
+            ("plan", vec![1, 2]),
+            ("change", vec![]),
+            ("execute", vec![3]),
+            ("result", vec![5]),
+        ];
+        let event = |((kind, causes), number): ((&str, Vec<u64>), u64)| Event {
+            number,
+            kind: kind.into(),
+            causes,
+            ..Event::default()
+        };
+        let events: Vec<Event> = all.into_iter().zip(1..).map(event).collect();
+        assert_eq!(happenings(&events).iter().map(|one| one.story).collect::<Vec<_>>(), [2, 2, 4, 2]);
+    }
+}

@@ -1,0 +1,117 @@
+//! How long it takes until everything of a lost host runs again.
+
+use hafen_protocol::client::FenceOutcome;
+use hafen_protocol::message::ProofLevel;
+use hafen_scheduler::budget::{Budget, Part, PartKind, Timings, budget};
+use hafen_scheduler::{Whereabouts, whereabouts};
+
+use crate::cluster::now;
+use crate::{Cluster, Detection, Failure};
+
+/// So many resources are named that stay down.
+const NAMES_MAXIMUM: usize = 10;
+
+impl Cluster {
+    /// The budget for the loss of each of these hosts. `detection` may be the reason why that time is not known.
+    pub fn budgets(
+        &mut self,
+        hosts: &[&str],
+        detection: Result<Detection, String>,
+    ) -> Result<Vec<Budget>, Failure> {
+        let cib = self.cib(true)?;
+        let mut timings = detection.as_ref().map_or_else(
+            |_| Timings::default(),
+            |&Detection { token_ms, consensus_ms, quorum_known_ms }| Timings {
+                token_ms,
+                consensus_ms,
+                quorum_known_ms,
+                ..Timings::default()
+            },
+        );
+        // What a human vouched for says nothing about devices.
+        let records = self.running()?.fence_history(None)?.into_iter();
+        let by_device = records
+            .filter(|one| one.outcome == FenceOutcome::Succeeded && one.proof != Some(ProofLevel::Human));
+        timings.fencing_seen_ms = by_device
+            .filter_map(|one| Some((one.target, one.ended_ms?.saturating_sub(one.began_ms))))
+            .collect();
+        let mut budgets: Vec<Budget> =
+            hosts.iter().filter_map(|host| budget(&cib, now(), host, &timings)).collect();
+        let resources = whereabouts(&cib, now());
+        for budget in &mut budgets {
+            budget.gaps.extend(detection.clone().err());
+            budget.gaps.extend(stays_down(&resources, budget));
+        }
+        Ok(budgets)
+    }
+}
+
+/// What runs on the lost host alone, and starts nowhere else.
+fn stays_down(resources: &[Whereabouts], budget: &Budget) -> Option<String> {
+    let in_clone = |resource: &Whereabouts| {
+        let above = |one: &Whereabouts| resources.get(one.parent?).cloned();
+        std::iter::successors(above(resource), above).any(|parent| parent.is_clone)
+    };
+    let is_down = |resource: &&Whereabouts| {
+        resource.is_primitive
+            && resource.hosts == [budget.host.as_str()]
+            && !resource.agent.starts_with("stonith:")
+            && !in_clone(resource)
+            && !budget.recoveries.iter().any(|one| one.resource == resource.id)
+    };
+    let down: Vec<&str> = resources.iter().filter(is_down).map(|resource| resource.id.as_str()).collect();
+    let (first, more) = down.split_at(down.len().min(NAMES_MAXIMUM));
+    let more = if more.is_empty() { String::new() } else { format!(" and {} more", more.len()) };
+    (!down.is_empty()).then(|| format!("nothing starts these again: {}{more}", first.join(", ")))
+}
+
+/// What would make a part shorter.
+#[must_use]
+pub fn shortening(part: &Part) -> String {
+    match part.kind {
+        PartKind::Detection => {
+            "`hafen quorum tune` proposes shorter timings where the links allow them.".to_owned()
+        }
+        PartKind::FencingDelay => {
+            format!("{} may be shorter, where it still exceeds the device's time.", part.setting)
+        }
+        PartKind::Fencing if part.seen => "a faster device, or a shorter power cycle, would help.".to_owned(),
+        PartKind::Fencing => {
+            format!(
+                "it was never seen; {} allows so much. `hafen fence drill HOST --real` measures it.",
+                part.setting
+            )
+        }
+        _ if part.seen => "the agent itself takes so long.".to_owned(),
+        _ => format!("it was never seen; {} allows so much.", part.setting),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hafen_scheduler::budget::{Path, Recovery};
+
+    use super::*;
+
+    #[test]
+    fn what_stays_down_is_named() {
+        let resource = |id: &str, hosts: &[&str], agent: &str| Whereabouts {
+            id: id.into(),
+            is_primitive: true,
+            hosts: hosts.iter().map(|host| (*host).to_owned()).collect(),
+            agent: agent.into(),
+            ..Whereabouts::default()
+        };
+        let dummy = "ocf:pacemaker:Dummy";
+        let all = [
+            resource("d1", &["host2"], dummy),
+            resource("d2", &["host1"], dummy),
+            resource("power", &["host2"], "stonith:fence_x"),
+        ];
+        let mut budget = Budget { host: "host2".into(), ..Budget::default() };
+        assert_eq!(stays_down(&all, &budget).as_deref(), Some("nothing starts these again: d1"));
+        let (expected, worst) = (Path::default(), Path::default());
+        budget.recoveries.push(Recovery { resource: "d1".into(), host: "host1".into(), expected, worst });
+        assert_eq!(stays_down(&all, &budget), None);
+    }
+}

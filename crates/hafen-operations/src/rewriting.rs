@@ -1,0 +1,161 @@
+//! Objects of the configuration as text for an editor, and the edited text in their place. Secrets stay in the cluster.
+
+use std::collections::BTreeSet;
+
+use hafen_cib::{Cib, Element};
+use hafen_crm::{Diagnostic, Filter, Mode, RewriteError, Statement};
+
+use crate::Failure;
+
+/// Stands for a value that is not shown. In an edited text it means that the value stays.
+const HIDDEN: &str = "******";
+/// Stands for a secret that an editor has not kept.
+const DROPPED: &str = "??????";
+/// What the text is called in messages.
+const SOURCE: &str = "text";
+
+fn pairs(cib: &Cib) -> impl Iterator<Item = Element<'_>> {
+    cib.configuration().into_iter().flat_map(Element::descendants).filter(|one| one.name() == "nvpair")
+}
+
+/// Makes a filter hide secrets, and the packed definitions of VMs and of the site.
+#[must_use]
+pub fn hiding(filter: Filter, cib: &Cib, is_secret: fn(&str) -> bool) -> Filter {
+    let names = pairs(cib).filter_map(|pair| pair.attribute("name"));
+    let names = names.filter(|name| is_secret(name) || ["definition", hafen_site::PROPERTY].contains(name));
+    names.collect::<BTreeSet<_>>().into_iter().fold(filter, Filter::hiding)
+}
+
+fn mistakes(all: &[Diagnostic], text: &str) -> Failure {
+    Failure::Mistakes(
+        all.iter().map(|one| one.render(SOURCE, text)).collect::<String>().trim_end().to_owned(),
+    )
+}
+
+/// The name under which a statement's object is listed.
+fn name_of(statement: &Statement) -> &str {
+    statement.id().unwrap_or(statement.word.word)
+}
+
+/// What a text does to the objects that it replaces, in a few words.
+pub(crate) fn words(replaces: &[String], text: &str) -> String {
+    let statements = hafen_crm::parse(text).unwrap_or_default();
+    let named: Vec<String> = statements.iter().map(|one| name_of(one).to_owned()).collect();
+    let (changed, new): (Vec<_>, Vec<_>) = named.iter().partition(|id| replaces.contains(id));
+    let gone = replaces.iter().filter(|id| !named.contains(id)).collect();
+    let parts =
+        [("add", new), ("change", changed), ("delete", gone)].into_iter().filter(|(_, ids)| !ids.is_empty());
+    let mut words = parts
+        .map(|(verb, ids)| format!("{verb} {}", crate::problems::names(&ids)))
+        .collect::<Vec<_>>()
+        .join("; ");
+    words.get_mut(..1).map(str::make_ascii_uppercase);
+    words
+}
+
+/// Puts a text in place of these objects. Those that it leaves out are deleted, and it overwrites no others.
+pub(crate) fn replace(cib: &mut Cib, replaces: &[String], text: &str) -> Result<(), Failure> {
+    let statements = hafen_crm::parse(text).map_err(|all| mistakes(&all, text))?;
+    let known: BTreeSet<String> = hafen_crm::objects(cib).into_iter().map(|one| one.id).collect();
+    if let Some(id) = replaces.iter().find(|id| !known.contains(*id)) {
+        return Err(Failure::NoSuchObject(id.clone()));
+    }
+    // Options are added to those that are there, and `monitor` adds to a resource.
+    let adds =
+        |one: &&Statement| matches!(one.word.word, "property" | "rsc_defaults" | "op_defaults" | "monitor");
+    let mut named = statements.iter().filter(|one| !adds(one)).map(name_of);
+    if let Some(id) = named.find(|id| known.contains(*id) && !replaces.iter().any(|one| one == id)) {
+        return Err(Failure::Mistakes(format!("{id} exists already. Choose another name, or edit that one")));
+    }
+    let before = cib.clone();
+    let renamed = if replaces.is_empty() {
+        hafen_crm::apply(cib, &statements, Mode::Update).map_err(|all| mistakes(&all, text))?;
+        Vec::new()
+    } else {
+        match hafen_crm::rewrite(cib, &Filter::of_ids(replaces.iter().cloned()), &statements, false) {
+            Ok(done) => done.renamed,
+            Err(RewriteError::Text(all)) => return Err(mistakes(&all, text)),
+            Err(RewriteError::Change(error)) => return Err(Failure::Mistakes(error.to_string())),
+        }
+    };
+    restore_hidden(&before, cib, &renamed)
+}
+
+/// The id of what has a value: a resource, an operation, a host, or a set of options.
+fn owner(pair: Element<'_>) -> &str {
+    let set = pair.parent();
+    set.and_then(Element::parent).and_then(Element::id).or(set.and_then(Element::id)).unwrap_or_default()
+}
+
+fn restore_hidden(before: &Cib, after: &mut Cib, renamed: &[(String, String)]) -> Result<(), Failure> {
+    let mut values = Vec::new();
+    for pair in pairs(after) {
+        let (name, id) = (pair.attribute("name").unwrap_or_default(), owner(pair));
+        let retype =
+            |why: &str| Failure::Mistakes(format!("{id}: the value of `{name}` {why}. Type it again"));
+        match pair.attribute("value") {
+            Some(DROPPED) => return Err(retype("is a secret, which the browser does not keep")),
+            Some(HIDDEN) => {
+                let old_id = renamed.iter().find(|(_, new)| new == id).map_or(id, |(old, _)| old);
+                let old = before.document().by_id(old_id).into_iter().flat_map(Element::descendants);
+                let old: Vec<_> =
+                    old.filter(|one| one.attribute("name") == Some(name) && owner(*one) == old_id).collect();
+                // Several sets with rules may each have one.
+                let same = old.iter().find(|one| old.len() == 1 || one.id() == pair.id());
+                let value = same
+                    .and_then(|one| one.attribute("value"))
+                    .ok_or_else(|| retype("is hidden, and not known here"))?;
+                values.push((pair.node(), value.to_owned()));
+            }
+            _ => {}
+        }
+    }
+    values.into_iter().for_each(|(node, value)| after.document_mut().set_attribute(node, "value", &value));
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TEXT: &str =
+        "primitive pdu stonith:null params passwd=secret ip=a\nprimitive a Dummy\nlocation l pdu -inf: n1\n";
+
+    fn edited(replaces: &[&str], text: &str) -> Result<String, String> {
+        let mut cib = Cib::new();
+        replace(&mut cib, &[], TEXT).expect("it fits");
+        let replaces: Vec<String> = replaces.iter().map(ToString::to_string).collect();
+        replace(&mut cib, &replaces, text).map_err(|failure| failure.to_string())?;
+        Ok(hafen_crm::show(&cib, &Filter::default()))
+    }
+
+    #[test]
+    fn a_hidden_value_stays_also_under_a_new_name() {
+        let mut cib = Cib::new();
+        replace(&mut cib, &[], TEXT).expect("it fits");
+        let shown =
+            hafen_crm::show(&cib, &hiding(Filter::of_ids(["pdu".to_owned()]), &cib, |name| name == "passwd"));
+        assert!(!shown.contains("secret"), "{shown}");
+        let made = edited(&["pdu"], &shown.replace("pdu", "rack")).expect("renamed");
+        assert!(made.contains("passwd=secret") && made.contains("location l rack"), "{made}");
+        for (replaces, text) in
+            [(&[][..], shown.replace("pdu", "copy")), (&["pdu"], shown.replace(HIDDEN, DROPPED))]
+        {
+            assert!(edited(replaces, &text).expect_err("refused").ends_with("Type it again"));
+        }
+    }
+
+    #[test]
+    fn only_what_was_shown_is_replaced() {
+        assert!(
+            edited(&["pdu"], "primitive a Stateful").expect_err("refused").starts_with("a exists already")
+        );
+        assert_eq!(edited(&["pdu"], "").as_deref(), Ok("primitive a Dummy\n"), "its constraint goes with it");
+        assert!(edited(&["*"], "").is_err(), "an id is no pattern");
+        assert!(edited(&[], "\nprimitve b Dummy").expect_err("refused").contains("text:2:1: error"));
+        assert_eq!(
+            words(&["a".into(), "l".into()], "primitive a Dummy\ngroup g a"),
+            "Add g; change a; delete l"
+        );
+    }
+}

@@ -1,0 +1,142 @@
+//! `hafen site` on behalf of the web console. An apply stops this host's daemon, so it runs on its own and leaves its output in a file.
+
+use std::fs::{self, File};
+use std::io::Write;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::thread;
+use std::time::Duration;
+
+use hafen_operations::{Printed, SiteOrder};
+use hafen_sys::CommandHooks;
+use serde::{Deserialize, Serialize};
+
+use crate::services::{self, Manager};
+use crate::{Host, SetupError, disk};
+
+const WORDS: [&str; 3] = ["site", "worker", "--order"];
+const START_TIMEOUT: Duration = Duration::from_secs(30);
+const START_LOOKS: u32 = 300;
+
+#[derive(Serialize, Deserialize)]
+struct Record {
+    order: SiteOrder,
+    succeeded: Option<bool>,
+}
+
+fn file(host: &Host, suffix: &str) -> PathBuf {
+    host.paths.store_dir().join(format!("site-apply.{suffix}"))
+}
+
+fn lock(host: &Host, suffix: &str) -> Result<File, SetupError> {
+    hafen_sys::lock_file(&file(host, suffix)).map_err(SetupError::system("open the lock", file(host, suffix)))
+}
+
+impl Record {
+    fn load(host: &Host) -> Result<Option<Self>, SetupError> {
+        Ok(disk::read_optional(&file(host, "json"))?.and_then(|bytes| serde_json::from_slice(&bytes).ok()))
+    }
+
+    fn save(&self, host: &Host) -> Result<(), SetupError> {
+        disk::write_whole(&file(host, "json"), &serde_json::to_vec(self).unwrap_or_default(), 0o600)
+    }
+}
+
+fn hafen() -> Command {
+    let mut command = Command::new("/proc/self/exe");
+    command.arg0("hafen");
+    command
+}
+
+/// What a command prints. Its standard error counts only if it fails.
+fn printed(command: &mut Command, input: &str) -> Result<Printed, SetupError> {
+    let output =
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().and_then(
+            |mut child| {
+                // One that ends early says why.
+                let _ = child.stdin.take().map(|mut pipe| pipe.write_all(input.as_bytes()));
+                child.wait_with_output()
+            },
+        );
+    let output = output.map_err(SetupError::system("run", "hafen site"))?;
+    let succeeded = output.status.success();
+    let text = if succeeded { output.stdout } else { [output.stdout, output.stderr].concat() };
+    Ok(Printed { text: String::from_utf8_lossy(&text).into_owned(), succeeded: Some(succeeded) })
+}
+
+/// The site file for what the hosts have.
+pub fn init() -> Result<Printed, SetupError> {
+    printed(hafen().args(["site", "init", "-"]), "")
+}
+
+/// The plan for an order.
+pub fn plan(order: &SiteOrder) -> Result<Printed, SetupError> {
+    printed(
+        hafen().args(["site", "plan", "-"]).args(order.erase.iter().map(|lun| format!("--erase={lun}"))),
+        &order.text,
+    )
+}
+
+fn is_running(host: &Host) -> Result<bool, SetupError> {
+    Ok(lock(host, "running")?.try_lock_shared().is_err())
+}
+
+/// Begins an apply, unless one is under way.
+pub fn begin(host: &Host, order: SiteOrder) -> Result<(), SetupError> {
+    let starting = lock(host, "starting")?;
+    if starting.try_lock().is_err() || is_running(host)? {
+        return Err(SetupError::state("an apply is under way", "Wait for its end"));
+    }
+    let log = file(host, "log");
+    disk::write_whole(&log, b"", 0o600)?;
+    Record { order, succeeded: None }.save(host)?;
+    if *host.services.manager() == Manager::Systemd {
+        // After an upgrade, the program of this process has no name any more.
+        let program = std::env::current_exe()
+            .map_err(SetupError::system("find", "this program"))?
+            .display()
+            .to_string();
+        let output = format!("--property=StandardOutput=append:{}", log.display());
+        let words = ["--collect", "--unit=hafen-site-apply", &output, program.trim_end_matches(" (deleted)")];
+        services::output(Path::new("systemd-run"), &[&words[..], &WORDS].concat(), START_TIMEOUT)?;
+    } else {
+        let open = || File::options().append(true).open(&log).map_err(SetupError::system("open", &log));
+        let mut command = hafen();
+        command.args(WORDS).stdin(Stdio::null()).stdout(open()?).stderr(open()?).new_session();
+        let mut child = command.spawn().map_err(SetupError::system("run", "hafen site worker"))?;
+        thread::spawn(move || child.wait());
+    }
+    for _ in 0..START_LOOKS {
+        if is_running(host)? || Record::load(host)?.is_some_and(|record| record.succeeded.is_some()) {
+            return Ok(());
+        }
+        thread::sleep(START_TIMEOUT / START_LOOKS);
+    }
+    Err(SetupError::state("the apply has not begun", "See `journalctl -u hafen-site-apply`"))
+}
+
+/// `hafen site worker --order`: has `apply` carry out the order on record. It returns whether it has succeeded.
+pub fn run(host: &Host, apply: impl FnOnce(&SiteOrder) -> bool) -> Result<(), SetupError> {
+    let running = lock(host, "running")?;
+    running.lock().map_err(SetupError::system("lock", file(host, "running")))?;
+    let Some(mut record) = Record::load(host)?.filter(|record| record.succeeded.is_none()) else {
+        return Ok(());
+    };
+    record.succeeded = Some(apply(&record.order));
+    record.save(host)
+}
+
+/// The output of the last apply, if there was one.
+pub fn progress(host: &Host) -> Result<Option<Printed>, SetupError> {
+    let is_running = is_running(host)? || lock(host, "starting")?.try_lock_shared().is_err();
+    let Some(record) = Record::load(host)? else { return Ok(None) };
+    let text = fs::read_to_string(file(host, "log")).unwrap_or_default();
+    Ok(Some(match record.succeeded {
+        None if !is_running => Printed {
+            text: text + "It was interrupted. Apply again to do what is left.\n",
+            succeeded: Some(false),
+        },
+        succeeded => Printed { text, succeeded },
+    }))
+}

@@ -1,0 +1,183 @@
+<script lang="ts">
+  import { cluster } from '../cluster.svelte';
+  import { freeId, GAP } from '../model/language';
+  import {
+    follows,
+    isUnary,
+    nameFor,
+    OPERATORS,
+    strength,
+    STRENGTHS,
+    wordsOf,
+    type Condition,
+    type Member,
+    type Sentence,
+  } from '../model/sentences';
+  import Icon from '../parts/Icon.svelte';
+  import Choice from './Choice.svelte';
+  import { getDraft } from './draft.svelte';
+  import Row from './Row.svelte';
+
+  let { at, sentence }: { at: number; sentence: Sentence } = $props();
+  const draft = getDraft();
+  const { kind, members, conditions } = $derived(sentence);
+  const hosts = $derived(Object.keys(cluster.view?.hosts ?? {}));
+  const ROLES = { '': 'runs', Promoted: 'is promoted', Unpromoted: 'is not promoted' };
+  const ACTIONS = { '': 'start', stop: 'stop', promote: 'promote', demote: 'demote' };
+
+  /** A new constraint's id follows its meaning, until somebody types one. */
+  function set(change: Partial<Sentence>): void {
+    const next = { ...sentence, ...change };
+    const taken = draft.ids().filter((id) => id !== sentence.id);
+    const isMade =
+      change.id === undefined && draft.isNew(sentence.id) && sentence.id === freeId(nameFor(sentence), taken);
+    draft.set(at, wordsOf(isMade ? { ...next, id: freeId(nameFor(next), taken) } : next));
+  }
+
+  function setMember(place: number, change: Partial<Member>): void {
+    const all = members.map((one, other) => (other === place ? { ...one, ...change } : one));
+    // An action that is left out is that of the first member.
+    set({
+      members:
+        kind === 'order' && all.some(({ suffix }) => suffix)
+          ? all.map((one) => ({ ...one, suffix: one.suffix || 'start' }))
+          : all,
+    });
+  }
+
+  const setCondition = (place: number, change: Partial<Condition>) =>
+    set({ conditions: conditions.map((one, other) => (other === place ? { ...one, ...change } : one)) });
+  const setOption = (name: string, value: string) => set({ options: new Map([...sentence.options, [name, value]]) });
+</script>
+
+{#snippet member(place: number)}
+  <Choice
+    label="Resource {place + 1}"
+    value={members[place]?.name ?? GAP}
+    among={draft.resources}
+    choose={(name) => setMember(place, { name })}
+  />
+{/snippet}
+{#snippet verb()}
+  <Choice label="How strongly" value={strength(sentence)} among={STRENGTHS[kind]} choose={(score) => set({ score })} />
+{/snippet}
+
+<div class="constraint" role="group" aria-label={sentence.id}>
+  <div class="sentence">
+    {#if kind === 'order'}
+      {#each members as { suffix }, place (place)}
+        {place ? 'then' : 'First'}
+        <Choice
+          label="Action {place + 1}"
+          value={(suffix || (members[0]?.suffix ?? '')).replace('start', '')}
+          among={ACTIONS}
+          choose={(suffix) =>
+            setMember(place, { suffix: suffix || (members.some((one) => one.suffix) ? 'start' : '') })}
+        />
+        {@render member(place)}
+      {/each}
+      {@render verb()}
+    {:else}
+      {@render member(0)}
+      {@render verb()}
+      {#each members.slice(1) as { suffix }, before (before)}
+        {before ? 'and' : ''}
+        {@render member(before + 1)}
+        <Choice
+          label="Role {before + 2}"
+          value={suffix}
+          among={ROLES}
+          choose={(suffix) => setMember(before + 1, { suffix })}
+        />
+      {/each}
+      {#if conditions.length}hosts where{:else if kind === 'location'}
+        <Choice label="Host" value={sentence.host} among={hosts} choose={(host) => set({ host })} />
+      {/if}
+    {/if}
+    <button class="quiet" aria-label="Remove {sentence.id}" onclick={() => draft.set(at, [])}><Icon name="x" /></button>
+  </div>
+  {#each conditions as { attribute, operator, value }, place (place)}
+    <div class="sentence">
+      {#if place}<Choice
+          label="And or or"
+          value={sentence.joiner}
+          among={['and', 'or']}
+          choose={(one) => set({ joiner: one === 'or' ? 'or' : 'and' })}
+        />{/if}
+      <input
+        class="short"
+        aria-label="Attribute {place + 1}"
+        value={attribute}
+        oninput={(event) => setCondition(place, { attribute: event.currentTarget.value })}
+      />
+      <Choice
+        label="Comparison {place + 1}"
+        value={operator}
+        among={OPERATORS}
+        choose={(operator) => setCondition(place, { operator })}
+      />
+      {#if !isUnary(operator)}
+        <input
+          class="short"
+          aria-label="Value {place + 1}"
+          {value}
+          oninput={(event) => setCondition(place, { value: event.currentTarget.value })}
+        />
+      {/if}
+      {#if conditions.length > 1}
+        <button
+          class="quiet"
+          aria-label="Remove condition {place + 1}"
+          onclick={() => set({ conditions: conditions.toSpliced(place, 1) })}
+        >
+          <Icon name="x" />
+        </button>
+      {/if}
+    </div>
+  {/each}
+  {#if members.every(({ name }) => name !== GAP)}<p class="soft">{follows(sentence)}</p>{/if}
+  <details class="help">
+    <summary>More</summary>
+    <Row label="Id">
+      {#snippet children(id)}<input
+          {id}
+          value={sentence.id}
+          oninput={(event) => set({ id: event.currentTarget.value })}
+        />{/snippet}
+    </Row>
+    {#if kind === 'order'}
+      <Row label="Symmetrical" about="They stop in the reverse order.">
+        {#snippet children(id)}
+          <Choice
+            {id}
+            value={sentence.options.get('symmetrical') ?? ''}
+            among={{ '': 'Yes', false: 'No' }}
+            choose={(value) => setOption('symmetrical', value)}
+          />
+        {/snippet}
+      </Row>
+    {:else}
+      <Row label="Score" about="A number, inf or -inf. With a rule it can be a host attribute, such as pingd.">
+        {#snippet children(id)}<input
+            {id}
+            value={sentence.score}
+            oninput={(event) => set({ score: event.currentTarget.value })}
+          />{/snippet}
+      </Row>
+    {/if}
+    {#if conditions.length}
+      <button
+        class="quiet"
+        onclick={() =>
+          set({ conditions: [...conditions, { attribute: '#uname', operator: 'eq', value: hosts[0] ?? '' }] })}
+      >
+        <Icon name="plus" />Add a condition
+      </button>
+      <p class="soft">An attribute is one of the host's, such as #uname or pingd, or date for the time.</p>
+    {:else if kind !== 'location'}
+      <button class="quiet" onclick={() => set({ members: [...members, { name: GAP, suffix: '' }] })}>
+        <Icon name="plus" />Add a resource
+      </button>
+    {/if}
+  </details>
+</div>

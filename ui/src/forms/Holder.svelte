@@ -1,0 +1,69 @@
+<script lang="ts">
+  import { GAP, idOf, kindOf, named, word } from '../model/language';
+  import type { Vocabulary } from '../model/types';
+  import Icon from '../parts/Icon.svelte';
+  import Choice from './Choice.svelte';
+  import { getDraft } from './draft.svelte';
+  import { OF_CLONES } from './fields';
+  import Name from './Name.svelte';
+  import Values from './Values.svelte';
+
+  /** A group or a clone. */
+  let { at, vocabulary }: { at: number; vocabulary: Vocabulary } = $props();
+  const draft = getDraft();
+  const words = $derived(draft.statements[at] ?? []);
+  const isGroup = $derived(kindOf(words) === 'group');
+  const members = $derived(named(words));
+  /** What no group or clone holds yet. */
+  const free = $derived.by(() => {
+    const held = draft.objects.filter((one) => /^(group|clone|ms|master|bundle)$/.test(kindOf(one))).flatMap(named);
+    return draft.ids(
+      (one) => (kindOf(one) === 'primitive' || (kindOf(one) === 'group' && !isGroup)) && !held.includes(idOf(one)),
+    );
+  });
+  const fields = $derived([...(isGroup ? [] : OF_CLONES), ...vocabulary.resource]);
+
+  const set = (all: string[]) => draft.set(at, words.toSpliced(2, members.length, ...all.map(word)));
+</script>
+
+<section>
+  <div class="head"><h2>{isGroup ? 'Group' : 'Clone'}</h2></div>
+  <Name {at} />
+  {#each members as member, place (place)}
+    <div class="sentence">
+      {isGroup ? (place ? 'then' : 'First start') : 'Run'}
+      <Choice
+        label="Member {place + 1}"
+        value={member}
+        among={free}
+        choose={(name) => set(members.with(place, name))}
+      />
+      {#if !isGroup}on several hosts.{/if}
+      {#if place}
+        <button
+          class="quiet"
+          aria-label="Start {member} earlier"
+          onclick={() => set(members.toSpliced(place - 1, 2, member, members[place - 1] ?? GAP))}
+        >
+          <Icon name="up" />
+        </button>
+      {/if}
+      {#if members.length > 1}
+        <button class="quiet" aria-label="Take {member} out" onclick={() => set(members.toSpliced(place, 1))}>
+          <Icon name="x" />
+        </button>
+      {/if}
+    </div>
+  {/each}
+  {#if isGroup}
+    <button class="quiet" onclick={() => set([...members, GAP])}><Icon name="plus" />Add a member</button>
+    <p class="soft">All run on one host. If one stops, so do those after it.</p>
+  {/if}
+</section>
+<Values
+  {at}
+  part="meta"
+  title="Options of the {isGroup ? 'group' : 'clone'}"
+  {fields}
+  first={isGroup ? [] : ['ordered', 'promotable']}
+/>

@@ -1,0 +1,87 @@
+<script lang="ts">
+  import { untrack } from 'svelte';
+
+  import { asked } from '../asked.svelte';
+  import { agentOf, freeId, idOf, isDevice, kindOf, parts, word } from '../model/language';
+  import { advised } from '../model/seeds';
+  import type { Vocabulary } from '../model/types';
+  import { getDraft, known } from './draft.svelte';
+  import { SIZES } from './fields';
+  import Name from './Name.svelte';
+  import Operations from './Operations.svelte';
+  import Row from './Row.svelte';
+  import Values from './Values.svelte';
+
+  let { at, vocabulary }: { at: number; vocabulary: Vocabulary } = $props();
+  const draft = getDraft();
+  const words = $derived(draft.statements[at] ?? []);
+  const isFencing = untrack(() => isDevice(words));
+  const name = $derived(agentOf(words));
+  const offered = $derived(vocabulary.agents.filter((one) => one.startsWith('stonith:') === isFencing));
+  const agent = asked(() => (/^\w+:./.test(name) ? name : null), known.agent);
+  const first = $derived([
+    'target-role',
+    'resource-stickiness',
+    ...(agent.value?.actions.some((one) => one.name === 'migrate_to') ? ['allow-migrate'] : []),
+  ]);
+
+  const idFor = (agent: string) => (agent.split(/[:/]/).at(-1) ?? '').toLowerCase();
+
+  /** People type `IPaddr2` or `rackpdu`. A new resource gets a name, and the operations that its agent advises. */
+  async function choose(typed: string): Promise<void> {
+    const text = typed.trim();
+    const fitting = offered.filter(
+      (one) => one === text || idFor(one) === text.toLowerCase() || one.endsWith(`:${text}`),
+    );
+    const chosen = fitting.find((one) => one.includes(':pacemaker:')) ?? fitting[0] ?? text;
+    const [id, old] = [idOf(words), name];
+    draft.set(at, words.with(2, word(chosen)));
+    if (!draft.isNew(id)) return;
+    if (!id || id === idFor(old)) draft.rename(id, freeId(idFor(chosen), draft.ids()));
+    const found = await known.agent(chosen).catch(() => undefined);
+    if (found && name === chosen)
+      draft.set(at, [
+        ...parts(words)
+          .filter((part) => !kindOf(part).startsWith('op'))
+          .flat(),
+        ...advised(found),
+      ]);
+  }
+</script>
+
+<Row
+  label="Agent"
+  about={agent.value?.about ?? 'Type a part of its name, or choose from the list.'}
+  help={agent.value?.help ?? ''}
+  error={agent.error}
+>
+  {#snippet children(id)}
+    <input
+      {id}
+      list="{id}-agents"
+      value={/^(stonith:)?$/.test(name) ? '' : name}
+      spellcheck="false"
+      autocapitalize="none"
+      onchange={(event) => choose(event.currentTarget.value)}
+    />
+    <datalist id="{id}-agents">
+      {#each offered as one (one)}<option value={one}></option>{/each}
+    </datalist>
+  {/snippet}
+</Row>
+<Name {at} />
+{#if agent.value || agent.error || name.startsWith('@')}
+  {#key agent.value}
+    <Values
+      {at}
+      part="params"
+      title="Parameters"
+      fields={agent.value?.parameters ?? []}
+      first={isFencing ? ['pcmk_host_list', 'ip', 'username', 'password'] : []}
+      isFree={!agent.value}
+    />
+  {/key}
+  <Operations {at} agent={agent.value} />
+  <Values {at} part="meta" title="Behaviour" fields={vocabulary.resource} first={isFencing ? [] : first} />
+  {#if !isFencing}<Values {at} part="utilization" title="What it needs of a host" fields={SIZES} />{/if}
+{/if}

@@ -1,0 +1,74 @@
+<script lang="ts">
+  import { kindOf, parse, word, type Word } from '../model/language';
+  import Icon from '../parts/Icon.svelte';
+  import Choice from './Choice.svelte';
+  import { getDraft } from './draft.svelte';
+  import Name from './Name.svelte';
+
+  /** A role with its permissions, or a user or group with its roles. */
+  let { at }: { at: number } = $props();
+  const draft = getDraft();
+  const RIGHTS = { read: 'may read', write: 'may change', deny: 'may not see' };
+  const words = $derived(draft.statements[at] ?? []);
+  /** The head, and each permission. */
+  const lines = $derived(
+    words.reduce<Word[][]>(
+      (all, one, place) =>
+        place > 1 && one.raw in RIGHTS ? [...all, [one]] : all.with(-1, [...(all.at(-1) ?? []), one]),
+      [[]],
+    ),
+  );
+  const targets = $derived({
+    cib: 'everything',
+    'type:resources': 'all resources',
+    'type:constraints': 'all constraints',
+    status: 'the status',
+    ...Object.fromEntries(
+      draft.resources.flatMap((id) => [
+        [`ref:${id}`, id],
+        [`meta:${id}:target-role`, `whether ${id} runs`],
+      ]),
+    ),
+  });
+  const set = (place: number, line: Word[]) => draft.set(at, lines.with(place, line).flat());
+  const has = (role: string) => words.slice(2).some(({ text }) => text === role);
+  const toggle = (role: string) =>
+    draft.set(at, has(role) ? words.filter(({ text }, place) => place < 2 || text !== role) : [...words, word(role)]);
+</script>
+
+{#if kindOf(words) === 'role'}
+  <Name {at} />
+  {#each lines as [right, ...target], place (place)}
+    {#if place && right}
+      <div class="sentence">
+        It <Choice
+          label="Right {place}"
+          value={right.text}
+          among={RIGHTS}
+          choose={(other) => set(place, [word(other), ...target])}
+        />
+        <Choice
+          label="Object {place}"
+          value={target.map(({ raw }) => raw).join(' ')}
+          among={targets}
+          choose={(other) => set(place, [right, ...parse(other)])}
+        />
+        <button class="quiet" aria-label="Remove permission {place}" onclick={() => set(place, [])}>
+          <Icon name="x" />
+        </button>
+      </div>
+    {/if}
+  {/each}
+  <button class="quiet" onclick={() => draft.set(at, [...words, ...parse('write cib')])}>
+    <Icon name="plus" />Add a permission
+  </button>
+  <p class="soft">The permission that is closest to an object counts. An XPath can be given in the text.</p>
+{:else}
+  <Name {at} about="As the hosts know it. To log in, a user must also be in the group haclient." />
+  <fieldset class="ticks">
+    <legend>Roles</legend>
+    {#each draft.ids((one) => kindOf(one) === 'role') as role (role)}
+      <label><input type="checkbox" checked={has(role)} onchange={() => toggle(role)} /> {role}</label>
+    {:else}There are none yet. Add a role first.{/each}
+  </fieldset>
+{/if}

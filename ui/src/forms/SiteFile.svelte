@@ -1,0 +1,151 @@
+<script lang="ts">
+  import { api } from '../api';
+  import { asked, messageOf } from '../asked.svelte';
+  import { cluster } from '../cluster.svelte';
+  import type { SiteOutput } from '../model/types';
+  import Diff from '../parts/Diff.svelte';
+  import Waiting from '../parts/Waiting.svelte';
+  import Input from './Input.svelte';
+
+  /** The site file: edit, plan, apply. `ended` is called when an apply has. */
+  let { ended }: { ended: () => void } = $props();
+  const KEPT = 'hafen-site-file';
+  const LOOK_MS = 1000;
+  let applies = $state(0);
+  const file = asked(() => applies, api.siteFile);
+  let typed = $state(sessionStorage.getItem(KEPT));
+  let erase = $state('');
+  let overwrite = $state(false);
+  const wish = $derived({ text: typed ?? file.value?.text ?? '', erase: erase.split(/[\s,]+/).filter(Boolean) });
+  /** What the plan was asked for. */
+  let planned = $state<{ text: string; erase: string[]; at: number } | null>(null);
+  const plan = asked(() => planned, api.planSite);
+  const isCurrent = $derived(
+    !plan.isWaiting && planned?.text === wish.text && String(planned.erase) === String(wish.erase),
+  );
+  const shown = $derived(
+    plan.value?.text.replace(/^.*`hafen site apply` (does this|stores it).*\n/m, (line) =>
+      line.includes('stores') ? 'The hosts are as the site file says. Apply stores it.' : '',
+    ),
+  );
+  let progress = $state<SiteOutput>();
+  let isSending = $state(false);
+  let error = $state('');
+  const isRunning = $derived(isSending || (!!progress && progress.succeeded == null));
+
+  function type(text: string | null): void {
+    typed = text;
+    if (text === null) sessionStorage.removeItem(KEPT);
+    else sessionStorage.setItem(KEPT, text);
+  }
+
+  async function apply(): Promise<void> {
+    [isSending, error] = [true, ''];
+    try {
+      progress = await api.applySite({ ...wish, overwrite, seen: plan.value?.seen ?? null });
+      planned = null;
+    } catch (failed) {
+      error = messageOf(failed);
+    } finally {
+      isSending = false;
+    }
+  }
+
+  /** This host does not answer while its own network changes. */
+  async function look(): Promise<void> {
+    const wasRunning = isRunning;
+    progress = await api.siteProgress().catch(() => progress && { ...progress });
+    if (!wasRunning || isRunning) return;
+    if (progress?.succeeded) type(null);
+    applies += 1;
+    ended();
+  }
+
+  void look();
+  $effect(() => {
+    if (!progress || progress.succeeded != null) return;
+    const timer = setTimeout(look, LOOK_MS);
+    return () => clearTimeout(timer);
+  });
+</script>
+
+<div class="split even apart">
+  <section>
+    <div class="head">
+      <h2>The site file</h2>
+      <span>
+        {typed !== null
+          ? 'edited'
+          : file.value?.is_stored === false
+            ? 'not stored yet: this is what the hosts have'
+            : ''}
+      </span>
+    </div>
+    <Waiting on={file} />
+    {#if file.value ?? typed}
+      <textarea
+        class="code"
+        rows="20"
+        value={wish.text}
+        oninput={(event) => type(event.currentTarget.value)}
+        aria-label="The site file"
+        spellcheck="false"></textarea>
+      <details class="help">
+        <summary>Sections to copy</summary>
+        <pre
+          class="text">{`[bond.bond0]\nports = ["eth0", "eth3"]\n\n[bridge.br0]\nports = "bond0"\naddress = "10.0.0.{n}/24"\n\n[iscsi.san]\nportals = ["10.0.2.1", "10.0.3.1"]\n\n[lun.vms]\nnumber = 1\n\n[pool.san]\ntype = "lvm"\nlun = "vms"\n\n[pool.images]\ntype = "directory"\npath = "/srv/images"\nnfs = "10.0.0.13:/export"`}</pre>
+      </details>
+      <div class="buttons">
+        <button disabled={plan.isWaiting || isRunning} onclick={() => (planned = { ...wish, at: Date.now() })}>
+          Plan
+        </button>
+        {#if typed !== null}<button class="quiet" onclick={() => type(null)}>Discard your edits</button>{/if}
+      </div>
+    {/if}
+  </section>
+  <section>
+    <div class="head">
+      <h2>
+        {planned || !progress
+          ? 'What would change'
+          : isRunning
+            ? 'It is being applied'
+            : progress.succeeded
+              ? 'The last apply has succeeded'
+              : 'The last apply has failed'}
+      </h2>
+    </div>
+    {#if planned}
+      <Waiting on={plan} />
+      {#if shown}<Diff text={shown} />{/if}
+      {#if erase || shown?.includes('--erase')}
+        <Input
+          label="Erase"
+          bind:value={erase}
+          about="Type the names of the LUNs whose data may be destroyed, then plan again."
+        />
+      {/if}
+      {#if shown?.includes('--overwrite')}
+        <label class="tick">
+          <input type="checkbox" bind:checked={overwrite} /> Drop the lines that were written by hand
+        </label>
+      {/if}
+      {#if error}<p class="red" role="alert">{error}</p>{/if}
+      <div class="buttons">
+        <button
+          class="main"
+          disabled={!isCurrent || !plan.value?.succeeded || isRunning || cluster.isCutOff}
+          onclick={apply}
+        >
+          Apply to all hosts
+        </button>
+        <span class="soft">{isCurrent || plan.isWaiting ? '' : 'Plan again first.'}</span>
+      </div>
+    {:else if progress}
+      <Diff text={progress.text} />
+      {#if isRunning}<p class="step blue">
+          This goes on without the page. It is cut off while {cluster.view?.about.host} changes its own network.
+        </p>{/if}
+    {:else}<p class="soft">Plan shows it host by host, and changes nothing.</p>{/if}
+  </section>
+</div>

@@ -1,0 +1,124 @@
+/** What an editor works on. Its forms and its text are two views of one text. */
+import { createContext } from 'svelte';
+
+import { api } from '../api';
+import {
+  DROPPED,
+  edit,
+  idOf,
+  kindOf,
+  pair,
+  renamed,
+  RESOURCES,
+  rewritten,
+  statements,
+  withoutSecrets,
+  type Word,
+} from '../model/language';
+import type { Agent, Proposal, Vocabulary } from '../model/types';
+
+let vocabulary: Promise<Vocabulary> | undefined;
+const agents: Partial<Record<string, Promise<Agent>>> = {};
+
+/** Asked once for each page load, unless that fails. */
+export const known = {
+  vocabulary(): Promise<Vocabulary> {
+    (vocabulary ??= api.vocabulary()).catch(() => (vocabulary = undefined));
+    return vocabulary;
+  },
+  agent(name: string): Promise<Agent> {
+    const found = (agents[name] ??= api.agent(name));
+    found.catch(() => (agents[name] = undefined));
+    return found;
+  },
+};
+
+export class Draft {
+  text = $state('');
+  /** Secrets that were typed in forms, by object and name. The text has only a mark for them. */
+  secrets = $state<Record<string, string>>({});
+  /** The errors and warnings of the last look. */
+  notes = $state<string[]>([]);
+  readonly original: string;
+  /** The version of the configuration that it began with. */
+  readonly version: string;
+  /** The objects that are not edited. */
+  readonly #others: Word[][];
+  readonly #key = `hafen-draft-${location.pathname}${location.search}`;
+
+  statements = $derived(statements(this.text).map(({ words }) => words));
+
+  /** `original` is the part of `whole` that is edited. What was typed here before a reload or a log-in comes back. */
+  constructor(whole: { text: string; version: string }, original: string, seed: string) {
+    const kept = JSON.parse(sessionStorage.getItem(this.#key) ?? 'null') as Pick<
+      Draft,
+      'original' | 'text' | 'version'
+    > | null;
+    this.original = kept?.original ?? original;
+    this.version = kept?.version ?? whole.version;
+    this.text = kept?.text ?? original + seed;
+    const own = statements(this.original).map(({ words }) => idOf(words));
+    this.#others = statements(whole.text)
+      .map(({ words }) => words)
+      .filter((words) => !own.includes(idOf(words)));
+  }
+
+  get objects(): Word[][] {
+    return [...this.#others, ...this.statements];
+  }
+
+  ids(isWanted: (words: Word[]) => boolean = () => true): string[] {
+    return this.objects.filter(isWanted).map(idOf).filter(Boolean);
+  }
+
+  get resources(): string[] {
+    return this.ids((words) => RESOURCES.includes(kindOf(words))).sort();
+  }
+
+  isNew(id: string): boolean {
+    return !statements(this.original).some(({ words }) => idOf(words) === id);
+  }
+
+  /** Null while nothing is changed. */
+  get proposal(): Extract<Proposal, { change: 'configure' }> | null {
+    const typed = (id: string, one: Word) => (one.value === DROPPED && this.secrets[`${id} ${one.name}`]) || undefined;
+    const filled = rewritten(this.text, (words) =>
+      words.map((one) => (typed(idOf(words), one) ? pair(one.name ?? '', typed(idOf(words), one) ?? '') : one)),
+    );
+    const made = edit(this.original, filled);
+    return made && { change: 'configure', ...made };
+  }
+
+  write(text: string): void {
+    this.text = text;
+    try {
+      sessionStorage.setItem(
+        this.#key,
+        JSON.stringify({ original: this.original, text: withoutSecrets(text), version: this.version }),
+      );
+    } catch {
+      // The storage is full. The draft is still in memory.
+    }
+  }
+
+  /** No words delete the statement. */
+  set(at: number, words: readonly Word[]): void {
+    this.write(rewritten(this.text, (old, place) => (place === at ? words : old)));
+  }
+
+  add(statement: string): void {
+    this.write(`${this.text.trimEnd()}\n${statement}`);
+  }
+
+  rename(old: string, name: string): void {
+    const moved = (key: string) => (key.startsWith(`${old} `) ? name + key.slice(old.length) : key);
+    this.secrets = Object.fromEntries(Object.entries(this.secrets).map(([key, value]) => [moved(key), value]));
+    this.write(renamed(this.text, old, name));
+  }
+
+  forget(): void {
+    sessionStorage.removeItem(this.#key);
+  }
+}
+
+export const [getDraft, setDraft] = createContext<Draft>();

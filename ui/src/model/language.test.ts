@@ -1,0 +1,103 @@
+import { readdirSync, readFileSync, existsSync } from 'node:fs';
+
+import { expect, test } from 'vitest';
+
+import { fixOf } from './fixes';
+import { edit, idOf, pair, parse, print, renamed, statements, values, withoutSecrets, withValue } from './language';
+import { inWords, sentenceOf, wordsOf } from './sentences';
+import { written } from './tray';
+
+const CASES = '../crates/hafen-crm/cases';
+/** All that the crm shell shows in its own tests. */
+const shown = readdirSync(CASES)
+  .map((name) => `${CASES}/${name}/shown`)
+  .filter(existsSync)
+  .map((path) => readFileSync(path, 'utf8'));
+
+test('printing a statement keeps its words, and an untouched text is no edit', () => {
+  expect(shown.length).toBeGreaterThan(10);
+  for (const text of shown) {
+    for (const { words } of statements(text)) expect(parse(print(words))).toEqual(words);
+    expect(
+      edit(
+        text,
+        text.replaceAll('\n', '\r\n').replace(/^#.*\r$/gm, (line) => line.trimEnd()),
+      ),
+    ).toBeNull();
+  }
+});
+
+test('any value stays one value', () => {
+  for (const value of ['a b', '"', "it's", 'back\\', '\\"', 'x=y', '#', ' lead', 'meta', '<b>', 'ü€']) {
+    const words = withValue(parse('primitive a Dummy op monitor interval=5s'), 'params', 'fake', value);
+    expect(values(parse(print(words)), 'params').get('fake')).toBe(value);
+    expect(words.map(({ raw }) => raw).slice(3, 6)).toEqual(['params', pair('fake', value).raw, 'op']);
+  }
+});
+
+test('a form leaves alone what it does not show', () => {
+  const set = (text: string, value: string) =>
+    print(withValue(parse(text), 'params', 'fake', value)).replace(/ \\\n /g, '');
+  expect(set('primitive a Dummy params rule #uname eq n1 fake=1', '2')).toBe(
+    'primitive a Dummy params rule #uname eq n1 fake=1 params fake=2',
+  );
+  expect(set('primitive a Dummy fake=1 meta x=y', '')).toBe('primitive a Dummy meta x=y');
+});
+
+test('an edit holds only what has changed, on its own lines', () => {
+  const original =
+    '# why\nprimitive a Dummy \\\n  params fake=1\nprimitive b Dummy\nprimitive c Dummy\nrsc_defaults r:\n';
+  expect(edit(original, original.replace('b Dummy', 'b Stateful').replace('primitive c Dummy\n', ''))).toEqual({
+    text: '\n\n\nprimitive b Stateful',
+    replaces: ['b', 'c'],
+  });
+  expect(edit(original, original.replace('why', 'because'))?.replaces).toEqual(['a']);
+  const ids = ['node 1: n1', 'node n2:remote', 'property o: a=b', 'property a=b', 'xml <tag id="t"/>'].map((one) =>
+    idOf(parse(one)),
+  );
+  expect(ids).toEqual(['n1', 'n2', 'o', 'property', 't']);
+});
+
+test('a new name is followed, but not by a host of that name', () => {
+  const text = 'primitive a Dummy\norder o Mandatory: a:promote ab\nlocation l ab 1: a';
+  expect(renamed(text, 'a', 'z')).toBe('primitive z Dummy\norder o Mandatory: z:promote ab\nlocation l ab 1: a');
+});
+
+test('secrets are not kept', () => {
+  const text = 'primitive p stonith:x params passwd="a b" community=c login=d password="******"';
+  expect(withoutSecrets(text)).toContain('passwd="??????" community="??????" login=d password="******"');
+  expect(written({ proposals: [{ change: 'configure', text, replaces: [] }], since: null, settled: [] })).not.toContain(
+    'a b',
+  );
+});
+
+test('a constraint is a sentence that says the same again, or else stays text', () => {
+  const said = (text: string) => {
+    const sentence = sentenceOf(parse(text));
+    if (sentence) expect(sentenceOf(wordsOf(sentence))).toEqual(sentence);
+    return sentence && inWords(sentence);
+  };
+  shown.flatMap(statements).forEach(({ words }) => said(print(words)));
+  expect(said('location l a -inf: n1')).toBe('a never runs on n1.');
+  expect(said('location l a rule -inf: not_defined pingd or pingd number:lte 0')).toBe(
+    'a never runs on hosts where pingd is not set or pingd is at most 0.',
+  );
+  expect(said('colocation c inf: a b:Promoted')).toBe('a runs only where b (promoted) runs.');
+  expect(said('order o a:promote b:start')).toBe('First promote a, then start b: always.');
+  for (const text of [
+    'order o ( a b ) c',
+    'location l /a.*/ 1: n1',
+    'location l a rule date spec hours=9',
+    'location l a rule defined x rule defined y',
+  ])
+    expect(said(text)).toBeNull();
+});
+
+test('a fix that names a command becomes a proposal or a page', () => {
+  expect(fixOf('Switch it on with `hafen crm configure property stonith-enabled=true`')?.proposal).toMatchObject({
+    text: 'property stonith-enabled=true',
+  });
+  expect(fixOf('See `hafen status`, then `hafen fence add AGENT`')?.href).toBe('/config/new/device');
+  expect(fixOf('Run `hafen vm import NAME`')?.href).toBe('/machines/import');
+  expect(fixOf('Check its cable')).toBeUndefined();
+});

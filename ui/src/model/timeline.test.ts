@@ -1,0 +1,44 @@
+import { expect, test } from 'vitest';
+
+import { lanes, layers, scale } from './timeline';
+import type { Happening } from './types';
+
+const event = (seconds: number, kind: string, host: string, resource?: string, operation?: string) =>
+  ({ wall_ms: seconds * 1000, kind, about_host: host, resource, operation, has_failed: false }) as Happening;
+
+test('a machine is down from the loss of its host until it starts, and not during a live migration', () => {
+  const events = [
+    event(1, 'result', 'a', 'vm', 'migrate_to'),
+    event(2, 'result', 'b', 'vm', 'migrate_from'),
+    event(3, 'result', 'a', 'vm', 'stop'),
+    event(4, 'host-lost', 'b'),
+    event(5, 'fence-result', 'b'),
+    event(6, 'result', 'a', 'vm', 'start'),
+  ];
+  const told = lanes(events, 0, 9000).map(({ name, stretches }) => [
+    name,
+    ...stretches.map((one) => `${one.from / 1000} ${one.state} ${one.word}`),
+  ]);
+  expect(told).toEqual([
+    ['b', '0 runs ', '4 down lost', '5 off fenced'],
+    ['vm', '0 runs a', '2 runs b', '4 down lost with b', '6 runs a'],
+  ]);
+  expect(lanes(events, 7000, 9000)).toEqual([]);
+});
+
+test('two minutes in a night take most of the width', () => {
+  const night = 8 * 3_600_000;
+  const { at, folds } = scale([0, night, night + 60_000, night + 120_000, 2 * night]);
+  expect(folds).toHaveLength(2);
+  expect(at(night + 120_000) - at(night)).toBeGreaterThan(75);
+  expect([at(0), Math.round(at(2 * night))]).toEqual([0, 100]);
+});
+
+test('a step is drawn below all that it waits for, without implied edges', () => {
+  const step = (id: number, ...after: number[]) => ({ id, after, task: 'start', subject: '' });
+  expect(layers([step(1, 2, 3), step(2, 3), step(3), step(4, 3, 99)])).toEqual([
+    [step(3)],
+    [step(2, 3), step(4, 3)],
+    [step(1, 2)],
+  ]);
+});

@@ -1,0 +1,159 @@
+<script lang="ts">
+  import { api } from '../api';
+  import { asked } from '../asked.svelte';
+  import Choice from '../forms/Choice.svelte';
+  import Input from '../forms/Input.svelte';
+  import Row from '../forms/Row.svelte';
+  import Wished from '../forms/Wished.svelte';
+  import { memory } from '../model/format';
+  import { toImport, toResource } from '../model/route';
+  import type { Wish } from '../model/types';
+  import Icon from '../parts/Icon.svelte';
+
+  /** Where a disk is: a pool's name, or one of these. No pool can be named so. */
+  const [FOLDER, EXISTING] = ['/', '//'];
+  const supplies = asked(() => true, api.supplies);
+  const pools = $derived(supplies.value?.pools ?? []);
+  const places = $derived({
+    ...Object.fromEntries(
+      pools.map((pool) => [
+        pool.name,
+        `new, in ${pool.name}${pool.free_mib == null ? '' : ` (${memory(pool.free_mib)} free)`}`,
+      ]),
+    ),
+    [FOLDER]: 'new, in a shared folder',
+    [EXISTING]: 'a file or device that exists',
+  });
+  const form = $state({
+    name: '',
+    memory: '2G',
+    most: '',
+    cpus: '2',
+    iso: '',
+    priority: '',
+    folder: '',
+    kernel: '',
+    initrd: '',
+    append: '',
+  });
+  const disks = $state([{ place: '', size: '20G', path: '' }]);
+  let typedBridges = $state<string>();
+  let isStopped = $state(false);
+  const bridges = $derived(typedBridges ?? supplies.value?.bridges[0] ?? '');
+  const placeOf = (disk: { place: string }) => disk.place || (pools[0]?.name ?? FOLDER);
+  const hasFolder = $derived(disks.some((disk) => placeOf(disk) === FOLDER));
+
+  const lack = $derived.by(() => {
+    if (!form.name.trim()) return 'Give it a name.';
+    if (!/^\d+$/.test(form.cpus.trim()) || !/^(-?\d{1,7})?$/.test(form.priority.trim()))
+      return 'CPUs and priority are whole numbers.';
+    if (disks.some((disk) => placeOf(disk) === EXISTING && !disk.path.trim())) return 'Give the path of the disk.';
+    return hasFolder && !form.folder.trim() && !supplies.value?.folder ? 'Name the shared folder for its disk.' : '';
+  });
+  const wish = $derived.by((): Wish => {
+    const given = (text: string) => text.trim() || null;
+    const disk = (one: (typeof disks)[number]) =>
+      placeOf(one) === EXISTING
+        ? { path: one.path.trim() }
+        : { size: one.size, pool: placeOf(one) === FOLDER ? null : placeOf(one) };
+    return {
+      change: 'create',
+      name: form.name.trim(),
+      memory: form.memory,
+      max_memory: given(form.most),
+      cpus: Number(form.cpus),
+      disks: disks.map(disk),
+      folder: hasFolder ? given(form.folder) : null,
+      iso: given(form.iso),
+      bridges: bridges.split(/[\s,]+/).filter(Boolean),
+      kernel: given(form.kernel),
+      initrd: given(form.initrd),
+      append: given(form.append),
+      priority: given(form.priority) ? Number(form.priority) : null,
+      is_stopped: isStopped,
+    };
+  });
+</script>
+
+<div class="answer-head">
+  <h1>New machine</h1>
+  <p>Or <a href={toImport()}>import one that exists</a>.</p>
+</div>
+<div class="split editor narrow">
+  <div>
+    <Input label="Name" bind:value={form.name} />
+    <Input label="Memory" bind:value={form.memory} about="Such as 512M or 4G." />
+    <Input
+      label="Maximum memory"
+      bind:value={form.most}
+      placeholder="the same"
+      about="Its memory can grow up to this while it runs."
+    />
+    <Input label="CPUs" bind:value={form.cpus} />
+    {#each disks as disk, at (disk)}
+      <Row label="Disk {at + 1}">
+        {#snippet children(id)}
+          <Choice
+            label="Place of disk {at + 1}"
+            value={placeOf(disk)}
+            among={places}
+            choose={(place) => (disk.place = place)}
+          />
+          {#if placeOf(disk) === EXISTING}<input
+              {id}
+              bind:value={disk.path}
+              placeholder="/dev/vg/volume"
+              spellcheck="false"
+            />
+          {:else}<input {id} class="short" bind:value={disk.size} />{/if}
+          <button class="quiet" aria-label="Remove disk {at + 1}" onclick={() => disks.splice(at, 1)}>
+            <Icon name="x" />
+          </button>
+        {/snippet}
+      </Row>
+    {/each}
+    <button class="quiet" onclick={() => disks.push({ place: '', size: '20G', path: '' })}>
+      <Icon name="plus" />Add a disk
+    </button>
+    {#if hasFolder}
+      <Input
+        label="Shared folder"
+        bind:value={form.folder}
+        placeholder={supplies.value?.folder ?? ''}
+        about="All hosts must have it under this path. Pools are made on the page Site."
+      />
+    {/if}
+    <Input
+      label="ISO"
+      bind:value={form.iso}
+      placeholder="none"
+      about="The path of an image to install from, on all hosts."
+    />
+    <Input
+      label="Bridges"
+      bind:value={() => bridges, (text) => (typedBridges = text)}
+      placeholder="no network"
+      offers={supplies.value?.bridges ?? []}
+      about="One network card for each, such as br0 dmz."
+    />
+    <Input
+      label="Start priority"
+      bind:value={form.priority}
+      placeholder="0"
+      about="Higher ones start first, and keep their place when room is short."
+    />
+    <label class="tick"><input type="checkbox" bind:checked={isStopped} /> Do not start it yet</label>
+    <details>
+      <summary>Boot a kernel directly <span>paravirtual on Xen</span></summary>
+      <Input label="Kernel" bind:value={form.kernel} />
+      <Input label="Initrd" bind:value={form.initrd} />
+      <Input label="Command line" bind:value={form.append} />
+    </details>
+  </div>
+  <Wished
+    wish={lack || supplies.isWaiting ? null : wish}
+    idle={lack}
+    verb="Create it"
+    next={toResource(form.name.trim())}
+  />
+</div>

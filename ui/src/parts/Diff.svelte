@@ -1,0 +1,7 @@
+<script lang="ts">
+  /** A text in which lines with + are added and lines with - are removed. */
+  let { text }: { text: string } = $props();
+</script>
+
+<pre class="text diff">{#each text.trimEnd().split('\n') as line, at (at)}{#if /^( {6})?\+/.test(line)}<ins>{line}</ins
+      >{:else if /^( {6})?-/.test(line)}<del>{line}</del>{:else}<span>{line}</span>{/if}{/each}</pre>

@@ -1,0 +1,11 @@
+<script lang="ts">
+  import { desk } from '../desk.svelte';
+  import { fixOf } from '../model/fixes';
+
+  /** The button for a fix, if the console has one. */
+  let { text }: { text: string } = $props();
+  const item = $derived(fixOf(text));
+</script>
+
+{#if item?.proposal}<button onclick={() => desk.choose(item)}>{item.label}</button>
+{:else if item}<a class="button" href={item.href}>{item.label}</a>{/if}

@@ -1,0 +1,211 @@
+// Chapters 3 to 8 of the book in the browser alone, with agents that need no hardware. Each test builds on those before it.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+
+import { add, apply, begin, button, field, says, shown, type, unfold } from './forms.mjs';
+import { faults, hafen, heading, isUsable, logIn, open, shoot, url } from './pages.mjs';
+
+const page = await open();
+await logIn(page);
+const text = field(page, 'The configuration as text');
+const where = (id) => hafen('crm_resource', '-r', id, '-W', '-Q').trim();
+
+async function looks(name) {
+  await shoot(page, name);
+  await isUsable(page);
+}
+
+async function choose(id, item) {
+  await page.goto(`${url}/config/resources`);
+  await page.locator(`.tree a[data-name="${id}"]`).click({ button: 'right' });
+  await page.getByRole('menuitem', { name: item }).click();
+}
+
+test('a resource and its clone are made in one form, and an error stands under its field', async () => {
+  await begin(page, 'resource', 'ocf:pacemaker:ping');
+  await page.locator('.field.error').getByText('the required parameter host_list is missing').waitFor();
+  await button(page, 'Add to your changes').click();
+  await says(page, 'Correct the errors first');
+  await type(page, 'host_list', '127.0.0.1');
+  await button(page, 'Run it on all hosts (clone)').click();
+  await page.locator('.outcome').getByText('on host3').waitFor();
+  await looks('form');
+  await add(page);
+  await apply(page);
+  assert.match(shown(), /^primitive ping ocf:pacemaker:ping params host_list=127.0.0.1 .*op monitor interval=10s/m);
+  assert.match(shown(), /^clone ping-clone ping meta interleave=true/m);
+});
+
+test('form and text are one draft, which outlasts a reload', async () => {
+  await begin(page, 'resource', 'Dummy');
+  await type(page, 'Name', 'volume');
+  await text.fill('primitive volume ocf:pacemaker:Dummy params fake="from text" op monitor interval=2s');
+  await unfold(page, 'Parameters');
+  assert.equal(await field(page, 'fake').inputValue(), 'from text');
+  await type(page, 'fake', '<b>"form"\\');
+  await page.reload();
+  await field(page, 'fake').waitFor();
+  assert.match(await text.inputValue(), /fake="<b>\\"form\\"\\\\"/);
+  await add(page);
+});
+
+test('constraints are sentences, and build on changes that are not applied yet', async () => {
+  await begin(page, 'resource', 'Dummy');
+  await type(page, 'Name', 'guest');
+  await button(page, 'Keep together or apart').click();
+  await field(page, 'Resource 2').selectOption('volume');
+  await says(page, 'If volume cannot run, neither does guest.');
+  await button(page, 'Start in order').click();
+  await field(page, 'Resource 1').last().selectOption('volume');
+  await button(page, 'Choose hosts by a rule').click();
+  await looks('sentences');
+  await add(page);
+  await apply(page);
+  assert.match(shown(), /^colocation guest-with-volume inf: guest volume$/m);
+  assert.match(shown(), /^order volume-then-guest Mandatory: volume guest$/m);
+  assert.match(shown(), /^location guest-off-pingd guest rule -inf: not_defined pingd or pingd lte 0$/m);
+  await page.goto(`${url}/config/rules`);
+  await says(page, 'guest runs only where volume runs.');
+  await looks('rules');
+});
+
+test('a password reaches the cluster, is never shown or kept, and outlasts an edit', async () => {
+  await begin(page, 'device', 'fence_ipmilan');
+  for (const [name, value] of Object.entries({
+    Name: 'card',
+    ip: '127.0.0.1',
+    password: 'top secret',
+    pcmk_host_list: 'host9',
+  }))
+    await type(page, name, value);
+  await unfold(page, 'Behaviour');
+  await field(page, 'target-role').selectOption('Stopped');
+  await add(page);
+  assert.ok(!(await page.evaluate(() => JSON.stringify([localStorage, sessionStorage]))).includes('top secret'));
+  await apply(page);
+  await page.goto(`${url}/config/edit/card`);
+  await type(page, 'ip', '127.0.0.2');
+  assert.ok(!(await page.content()).includes('top secret') && !(await text.inputValue()).includes('top secret'));
+  await add(page);
+  await apply(page);
+  assert.match(
+    hafen('cibadmin', '-Q'),
+    /value="127.0.0.2"[^]*value="top secret"|value="top secret"[^]*value="127.0.0.2"/,
+  );
+  await choose('card', 'Delete…');
+  await apply(page);
+});
+
+test('devices get an order, and a test', async () => {
+  await begin(page, 'device', 'meatware');
+  await type(page, 'hostlist', 'host1 host2 host3');
+  await add(page);
+  await page.getByRole('link', { name: 'Set the order of devices' }).click();
+  await field(page, 'fencing').check();
+  await button(page, 'Add a level').click();
+  await field(page, 'meatware').last().check();
+  await looks('topology');
+  await add(page);
+  await apply(page);
+  assert.match(shown(), /^fencing_topology fencing meatware$/m);
+  await page.goto(`${url}/config/fencing`);
+  await button(page, 'Test the devices').click();
+  await says(page, 'answers from host1');
+});
+
+test('options have their meaning and default', async () => {
+  await page.goto(`${url}/config/cluster`);
+  assert.match(await field(page, 'no-quorum-policy').innerText(), /default: stop/);
+  await type(page, 'resource-stickiness', 'much');
+  await page.locator('.outcome').getByText('much').first().waitFor();
+  await type(page, 'resource-stickiness', '100000');
+  await looks('options');
+  await add(page);
+  await apply(page);
+  assert.match(shown(), /^rsc_defaults .*resource-stickiness=100000/m);
+});
+
+test('the tree bans, clears, cleans up and leaves alone', async () => {
+  const host = where('volume');
+  await choose('volume', `Keep it off ${host}`);
+  await apply(page);
+  assert.notEqual(where('guest'), host);
+  for (const [item, made] of [
+    ['Clear its moves and bans', /^(?![^]*cli-ban)/],
+    ['Maintenance…', /maintenance=true/],
+    ['End its maintenance', /^(?![^]*maintenance=true)/],
+    [/^Clean up on host\d only/, /primitive volume/],
+  ]) {
+    await choose('volume', item);
+    await apply(page);
+    assert.match(shown(), made);
+  }
+});
+
+test('the text editor completes, and tells mistakes as the shell does', async () => {
+  await page.goto(`${url}/config/text`);
+  await text.press('Control+End');
+  await text.pressSequentially('group both vol');
+  await page.getByRole('option', { name: 'volume' }).click();
+  await text.pressSequentially('gest');
+  const line = (await text.inputValue()).split('\n').length;
+  await says(page, new RegExp(`text:${line}:19: error[^]*did you mean \`guest\``));
+  await looks('text');
+  await button(page, 'Discard').click();
+});
+
+test('what somebody else changed while a form was open is not overwritten', async () => {
+  await page.goto(`${url}/config/edit/volume`);
+  await type(page, 'fake', 'mine');
+  hafen('crm', 'resource', 'param', 'volume', 'set', 'fake', 'theirs');
+  await add(page);
+  await page.locator('.tray a[href="/changes"]').click();
+  await heading(page, /somebody else/);
+  await button(page, 'Discard all').click();
+});
+
+test('roles and users', async () => {
+  await page.goto(`${url}/config/new/role`);
+  await button(page, 'Add a permission').click();
+  await field(page, 'Object 2').selectOption('whether guest runs');
+  await add(page);
+  await page.getByRole('link', { name: 'Add a user' }).click();
+  await type(page, 'Name', 'ops1');
+  await field(page, 'role').check();
+  await add(page);
+  await apply(page);
+  assert.match(shown(), /^role role read cib write meta:guest:target-role\nacl_target ops1 role$/m);
+});
+
+test('the fix of a problem is a proposed change', async () => {
+  hafen('crm', 'configure', 'property', 'maintenance-mode=true');
+  await page.goto(url);
+  await button(page, 'Propose that').click();
+  await apply(page);
+  assert.match(shown(), /maintenance-mode=false/);
+});
+
+test('a fencing is in the checks, and in the history with its plan and a what-if', async () => {
+  hafen('crm', 'configure', 'location', 'there', 'volume', 'inf:', 'host3');
+  hafen('crm_resource', '--wait');
+  hafen('crm', 'configure', 'delete', 'there');
+  hafen('lab', 'kill', 'host3');
+  await page.goto(`${url}/history`);
+  await page.getByRole('button', { name: /host3 left the ring/ }).click();
+  await page.locator('.chain').getByText('volume started on').waitFor();
+  await page.locator('.lanes').getByText('lost with host3').first().waitFor({ state: 'attached' });
+  await page.locator('.graph').getByText('fence host3').waitFor();
+  await field(page, 'The host that fails').selectOption('host2');
+  await says(page, 'Half of the hosts or fewer');
+  await button(page, 'Before and after').first().click();
+  await page.locator('del').getByText('location there').waitFor();
+  await looks('history');
+  await page.getByRole('link', { name: 'Checks' }).click();
+  await says(page, 'is last');
+  await page
+    .locator('.findings li', { hasText: 'host3' })
+    .getByText(/^\d\d:\d\d:\d\d: /)
+    .waitFor();
+  await looks('checks');
+  assert.deepEqual(faults, []);
+});
