@@ -939,13 +939,13 @@ export interface components {
             choices: string[];
             default?: string | null;
             help: string;
-            /** @description It is shown only where it is set: it is deprecated, or the cluster sets it. */
-            is_hidden: boolean;
             is_required: boolean;
             is_secret: boolean;
             /** @description `string`, `integer`, `boolean`, `time`, `select`, … */
             kind: string;
             name: string;
+            is_deprecated: boolean;
+            is_internal: boolean;
         };
         /** @description A line of `hafen check`. */
         Finding: {

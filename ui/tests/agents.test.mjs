@@ -54,7 +54,7 @@ for (const agent of agents) {
     await type(page, 'Name', 'tried');
     const more = page.locator('section', { hasText: /^Parameters/ }).locator('.rest > summary');
     if (await more.count()) await more.click();
-    const offered = parameters.filter((one) => !one.is_hidden);
+    const offered = parameters.filter((one) => !one.is_deprecated);
     assert.equal(
       await page
         .locator('section', { hasText: /^Parameters/ })

@@ -40,7 +40,6 @@ test('form and text are one draft, which outlasts a reload', async () => {
   await begin(page, 'resource', 'Dummy');
   await type(page, 'Name', 'volume');
   await text.fill('primitive volume ocf:pacemaker:Dummy params fake="from text" op monitor interval=2s');
-  await unfold(page, 'Parameters');
   assert.equal(await field(page, 'fake').inputValue(), 'from text');
   await type(page, 'fake', '<b>"form"\\');
   await page.reload();
@@ -96,6 +95,20 @@ test('a password reaches the cluster, is never shown or kept, and outlasts an ed
   await apply(page);
 });
 
+test('a device that may run on the host that it fences is warned of', async () => {
+  await begin(page, 'device', 'external/drac5');
+  await type(page, 'hostname', 'host1');
+  await says(page, /may run on host1 itself/);
+  await button(page, 'Prefer or avoid a host').click();
+  await field(page, 'How strongly').selectOption('never runs on');
+  await field(page, 'Host').selectOption('host1');
+  await page
+    .getByText(/may run on host1 itself/)
+    .first()
+    .waitFor({ state: 'detached' });
+  await button(page, 'Discard').click();
+});
+
 test('devices get an order, and a test', async () => {
   await begin(page, 'device', 'meatware');
   await type(page, 'hostlist', 'host1 host2 host3');
@@ -115,7 +128,7 @@ test('devices get an order, and a test', async () => {
 
 test('options have their meaning and default', async () => {
   await page.goto(`${url}/config/cluster`);
-  assert.match(await field(page, 'no-quorum-policy').innerText(), /default: stop/);
+  assert.match(await field(page, 'no-quorum-policy').innerText(), /not set: stop/);
   await type(page, 'resource-stickiness', 'much');
   await page.locator('.outcome').getByText('much').first().waitFor();
   await type(page, 'resource-stickiness', '100000');
@@ -161,6 +174,12 @@ test('what somebody else changed while a form was open is not overwritten', asyn
   await add(page);
   await page.locator('.tray a[href="/changes"]').click();
   await heading(page, /somebody else/);
+  await button(page, 'Discard all').click();
+});
+
+test('a deletion names what goes with it', async () => {
+  await choose('volume', 'Delete…');
+  await says(page, 'the colocation guest-with-volume is deleted, too');
   await button(page, 'Discard all').click();
 });
 

@@ -19,14 +19,14 @@ async function looks(name) {
 
 test('the site file is planned and applied, also on the host of the console', async () => {
   await page.getByRole('link', { name: 'Site' }).click();
-  await says(page, 'card, 10.77.0.2/24');
+  await says(page, '10.77.0.2/24');
   const found = await file.inputValue();
   await file.fill(`${found}\n[bond.bond0]\nports = ["eth7", "eth8"]\n`);
   await button(page, 'Plan').click();
   await says(page, 'there is no card eth7');
   assert.ok(await button(page, 'Apply to all hosts').isDisabled());
   await file.fill(
-    `${found.replace('[card.eth0]', '[bridge.br0]\nports = "eth0"')}\n[pool.images]\ntype = "directory"\npath = "${folder}"\n`,
+    `${found.replace('[card.eth0]', '[bridge.br1]\nports = "eth0"')}\n[pool.images]\ntype = "directory"\npath = "${folder}"\n`,
   );
   await button(page, 'Plan').click();
   await says(page, 'host1 leaves the cluster first');
@@ -39,7 +39,7 @@ test('the site file is planned and applied, also on the host of the console', as
   assert.match(hafen('config', 'history'), /demo: console at/);
 });
 
-test('a new machine says where it starts and whom it displaces, and gets a disk from the pool', async () => {
+test('a new machine says where it starts, and gets a disk from the pool', async () => {
   await page.getByRole('link', { name: 'Board' }).click();
   await page.getByRole('link', { name: 'New machine…' }).click();
   await type(page, 'Name', 'web');
@@ -53,11 +53,27 @@ test('a new machine says where it starts and whom it displaces, and gets a disk 
     .getByText(/^web on host\d/)
     .waitFor();
   await page.locator('.outcome').getByText('If a host fails').waitFor();
-  assert.equal(await field(page, 'Bridges').inputValue(), 'br0');
+  assert.equal(await field(page, 'Bridges').inputValue(), 'br1');
   await type(page, 'Bridges', '');
   await looks('new-machine');
   await button(page, 'Create it').click();
   await heading(page, /^web runs on/);
+});
+
+test('the form of a second one says who would not start again because of it', async () => {
+  for (const host of ['host1', 'host2']) hafen('crm', 'node', 'utilization', host, 'set', 'hv_memory', '100');
+  await page.goto(`${url}/machines/new`);
+  for (const [name, value] of Object.entries({
+    Name: 'big',
+    Memory: '80M',
+    CPUs: '1',
+    'Disk 1': '1M',
+    'Start priority': '9',
+  }))
+    await type(page, name, value);
+  await says(page, /If host\d fails then, web would not start again/);
+  for (const host of ['host1', 'host2']) hafen('crm', 'node', 'utilization', host, 'set', 'hv_memory', '1000');
+  await page.goto(`${url}/vm/web`);
 });
 
 test('it is resized, and an edit of its resource keeps its definition', async () => {

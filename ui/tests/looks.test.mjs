@@ -74,6 +74,16 @@ state('console', async () => {
   await page.frameLocator('#console iframe').getByText('HB name=vm1').first().waitFor();
 });
 state('history', () => visit('/history', 'Undo…'));
+for (const [name, path, text] of [
+  ['resources', '/config/resources', 'ocf:hafen:qemu'],
+  ['form', '/config/edit/vm1', 'Order and place'],
+  ['rule', '/config/new/rule?about=vm1', 'is stopped rather than'],
+  ['options', '/config/cluster', 'Defaults of operations'],
+  ['text', '/config/text', 'offers words'],
+  ['new-machine', '/machines/new', 'Give it a name'],
+  ['checks', '/checks', 'is last'],
+])
+  state(name, () => visit(path, text));
 state('lost-host', async () => {
   await visit('/', 'vm1');
   await loseHost(page);

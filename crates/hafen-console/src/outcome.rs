@@ -1,8 +1,11 @@
 //! What changes lead to, in lines of fixed kinds, so that the eye learns them.
 
+use std::collections::BTreeSet;
+
 use hafen_applets::editors;
 use hafen_operations::{Considered, Proposal};
 use hafen_scheduler::{Consequence, Hindrance, Idle};
+use hafen_vm::Guest;
 use ring::digest::{SHA256, digest};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -104,6 +107,7 @@ impl Outcome {
             Default::default()
         };
         warnings.retain(|warning| !preview.warnings.contains(warning));
+        warnings.extend(is_edited.then(|| deleted_along(considered, proposals)).into_iter().flatten());
         lines.extend(warnings.into_iter().map(|text| said(Kind::Warning, "", text)));
         lines.sort_by_key(|line| line.kind);
         let stopped = preview.consequences.iter().filter(|one| one.interrupts && !is_host(one)).count();
@@ -120,6 +124,26 @@ impl Outcome {
             seen,
         }
     }
+}
+
+/// What an edit deletes without naming it.
+fn deleted_along(Considered { before, after, .. }: &Considered, proposals: &[Proposal]) -> Vec<String> {
+    let names = |id: &String| {
+        proposals.iter().any(|one| match one {
+            Proposal::Configure { replaces, .. } => replaces.contains(id),
+            // The constraints of moves come and go.
+            other => {
+                other.subject() == id || id.starts_with("cli-") || matches!(other, Proposal::Undo { .. })
+            }
+        })
+    };
+    let left: BTreeSet<String> = hafen_crm::objects(after).into_iter().map(|one| one.id).collect();
+    let gone = hafen_crm::objects(before).into_iter().filter(|one| !left.contains(&one.id));
+    let told = gone.filter_map(|one| match Guest::stored(before, &one.id) {
+        Some(_) => Some(format!("the definition of {} is deleted. Its disks stay", one.id)),
+        None => (!names(&one.id)).then(|| format!("the {} {} is deleted, too", one.word, one.id)),
+    });
+    told.collect()
 }
 
 /// A short digest.

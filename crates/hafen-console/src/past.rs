@@ -31,6 +31,7 @@ pub(crate) fn is_told(event: &Event) -> bool {
     match event.kind.as_str() {
         "execute" | "plan" | "plan-ended" | "settled" | "copy" | "copied" | "executor" | "attribute" => false,
         "coordinator" | "hosts" => false,
+        "load" => event.text.contains("high"),
         kind if kind.starts_with("view") => false,
         "result" => !is_routine || has_failed,
         _ => true,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hafen_cib::Cib;
 use hafen_operations::{Act, Condition, Picture, Problem, Proposal, Urgency, condition_of_host, problems};
 use hafen_protocol::client::{Advice, Event, FenceOutcome};
-use hafen_scheduler::capacity::MEMORY;
+use hafen_scheduler::capacity::{CPU, MEMORY};
 use hafen_scheduler::{Fate, Whereabouts, forecast};
 use hafen_vm::virtual_machines;
 use serde::Serialize;
@@ -195,8 +195,10 @@ impl View {
                 next_host: next.get(&found.id).cloned(),
                 in_maintenance: in_maintenance(found),
                 live_migration: machine.allow_migrate,
-                memory_mib: definition.map(|one| one.memory_mib).or_else(|| needed(cib, &found.name)),
-                cpus: definition.map(|one| one.cpus),
+                memory_mib: definition
+                    .map(|one| one.memory_mib)
+                    .or_else(|| needed(cib, &found.name, &["memory", MEMORY])),
+                cpus: definition.map(|one| one.cpus).or_else(|| needed(cib, &found.name, &[CPU])),
                 used_mib: told(|report| report.memory_mib),
                 cpu_percent: report.and_then(|report| report.cpu_percent),
                 since_ms: told(|report| report.since_ms),
@@ -246,9 +248,9 @@ fn in_maintenance(found: &Whereabouts) -> Option<bool> {
 }
 
 /// What a machine needs of a host, as the scheduler counts it.
-fn needed(cib: &Cib, resource: &str) -> Option<u64> {
+fn needed<T: std::str::FromStr>(cib: &Cib, resource: &str, names: &[&str]) -> Option<T> {
     let needs = cib.resource(resource)?.utilization();
-    needs.into_iter().find(|(name, _)| ["memory", MEMORY].contains(name))?.1.parse().ok()
+    needs.into_iter().find(|(name, _)| names.contains(name))?.1.parse().ok()
 }
 
 fn resource(picture: &Picture, place: usize, found: &Whereabouts, condition: State) -> ResourceView {

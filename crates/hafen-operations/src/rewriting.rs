@@ -22,7 +22,8 @@ fn pairs(cib: &Cib) -> impl Iterator<Item = Element<'_>> {
 #[must_use]
 pub fn hiding(filter: Filter, cib: &Cib, is_secret: fn(&str) -> bool) -> Filter {
     let names = pairs(cib).filter_map(|pair| pair.attribute("name"));
-    let names = names.filter(|name| is_secret(name) || ["definition", hafen_site::PROPERTY].contains(name));
+    let names =
+        names.filter(|name| is_secret(name) || [hafen_vm::DEFINITION, hafen_site::PROPERTY].contains(name));
     names.collect::<BTreeSet<_>>().into_iter().fold(filter, Filter::hiding)
 }
 
@@ -37,14 +38,25 @@ fn name_of(statement: &Statement) -> &str {
     statement.id().unwrap_or(statement.word.word)
 }
 
+fn is_options(statement: &Statement) -> bool {
+    matches!(statement.word.word, "property" | "rsc_defaults" | "op_defaults")
+}
+
 /// What a text does to the objects that it replaces, in a few words.
 pub(crate) fn words(replaces: &[String], text: &str) -> String {
-    let statements = hafen_crm::parse(text).unwrap_or_default();
+    let statements = hafen_crm::parse(&hafen_crm::plain_text(text)).unwrap_or_default();
     let named: Vec<String> = statements.iter().map(|one| name_of(one).to_owned()).collect();
-    let (changed, new): (Vec<_>, Vec<_>) = named.iter().partition(|id| replaces.contains(id));
+    let (changed, mut new): (Vec<_>, Vec<_>) = named.iter().partition(|id| replaces.contains(id));
+    let options =
+        statements.iter().filter(|one| is_options(one) && !replaces.iter().any(|id| id == name_of(one)));
+    new.retain(|id| options.clone().all(|one| name_of(one) != *id));
+    let options = options.flat_map(|one| &one.draft.children);
+    let options: Vec<String> =
+        options.filter_map(|pair| Some(format!("{}={}", pair.get("name")?, pair.get("value")?))).collect();
     let gone = replaces.iter().filter(|id| !named.contains(id)).collect();
-    let parts =
-        [("add", new), ("change", changed), ("delete", gone)].into_iter().filter(|(_, ids)| !ids.is_empty());
+    let parts = [("add", new), ("change", changed), ("delete", gone), ("set", options.iter().collect())]
+        .into_iter()
+        .filter(|(_, ids)| !ids.is_empty());
     let mut words = parts
         .map(|(verb, ids)| format!("{verb} {}", crate::problems::names(&ids)))
         .collect::<Vec<_>>()
@@ -55,22 +67,26 @@ pub(crate) fn words(replaces: &[String], text: &str) -> String {
 
 /// Puts a text in place of these objects. Those that it leaves out are deleted, and it overwrites no others.
 pub(crate) fn replace(cib: &mut Cib, replaces: &[String], text: &str) -> Result<(), Failure> {
+    let text = &*hafen_crm::plain_text(text);
     let statements = hafen_crm::parse(text).map_err(|all| mistakes(&all, text))?;
     let known: BTreeSet<String> = hafen_crm::objects(cib).into_iter().map(|one| one.id).collect();
     if let Some(id) = replaces.iter().find(|id| !known.contains(*id)) {
         return Err(Failure::NoSuchObject(id.clone()));
     }
-    // Options are added to those that are there, and `monitor` adds to a resource.
-    let adds =
-        |one: &&Statement| matches!(one.word.word, "property" | "rsc_defaults" | "op_defaults" | "monitor");
-    let mut named = statements.iter().filter(|one| !adds(one)).map(name_of);
-    if let Some(id) = named.find(|id| known.contains(*id) && !replaces.iter().any(|one| one == id)) {
+    let is_replaced = |id: &str| replaces.iter().any(|one| one == id);
+    // Options that were not shown stay, and `monitor` adds to a resource.
+    let (added, statements): (Vec<_>, Vec<_>) = statements
+        .into_iter()
+        .partition(|one| one.word.word == "monitor" || is_options(one) && !is_replaced(name_of(one)));
+    if let Some(id) = statements.iter().map(name_of).find(|id| known.contains(*id) && !is_replaced(id)) {
         return Err(Failure::Mistakes(format!("{id} exists already. Choose another name, or edit that one")));
     }
     let before = cib.clone();
+    let add = |cib: &mut Cib, all: &[Statement]| {
+        hafen_crm::apply(cib, all, Mode::Update).map_err(|all| mistakes(&all, text))
+    };
     let renamed = if replaces.is_empty() {
-        hafen_crm::apply(cib, &statements, Mode::Update).map_err(|all| mistakes(&all, text))?;
-        Vec::new()
+        add(cib, &statements).map(|()| Vec::new())?
     } else {
         match hafen_crm::rewrite(cib, &Filter::of_ids(replaces.iter().cloned()), &statements, false) {
             Ok(done) => done.renamed,
@@ -78,6 +94,7 @@ pub(crate) fn replace(cib: &mut Cib, replaces: &[String], text: &str) -> Result<
             Err(RewriteError::Change(error)) => return Err(Failure::Mistakes(error.to_string())),
         }
     };
+    add(cib, &added)?;
     restore_hidden(&before, cib, &renamed)
 }
 
@@ -146,11 +163,28 @@ mod tests {
     }
 
     #[test]
+    fn options_beside_an_edit_are_added_to_the_others() {
+        let mut cib = Cib::new();
+        replace(&mut cib, &[], "primitive a Dummy\nproperty batch-limit=3").expect("it fits");
+        replace(
+            &mut cib,
+            &["a".into()],
+            "primitive a Stateful\nproperty\u{a0}maintenance-mode=\u{201c}true\u{201d}",
+        )
+        .expect("it fits");
+        assert_eq!(
+            ["batch-limit", "maintenance-mode"].map(|name| cib.property(name)),
+            [Some("3"), Some("true")]
+        );
+    }
+
+    #[test]
     fn only_what_was_shown_is_replaced() {
         assert!(
             edited(&["pdu"], "primitive a Stateful").expect_err("refused").starts_with("a exists already")
         );
         assert_eq!(edited(&["pdu"], "").as_deref(), Ok("primitive a Dummy\n"), "its constraint goes with it");
+        assert_eq!(words(&[], "property maintenance-mode=true"), "Set maintenance-mode=true");
         assert!(edited(&["*"], "").is_err(), "an id is no pattern");
         assert!(edited(&[], "\nprimitve b Dummy").expect_err("refused").contains("text:2:1: error"));
         assert_eq!(

@@ -1,6 +1,6 @@
 <script lang="ts">
   import { asked } from '../asked.svelte';
-  import { idOf, kindOf, named, print, RESOURCES } from '../model/language';
+  import { idOf, isMachine, kindOf, named, print, RESOURCES } from '../model/language';
   import { NEW, seed, type New } from '../model/seeds';
   import { sentenceOf } from '../model/sentences';
   import Icon from '../parts/Icon.svelte';
@@ -24,7 +24,9 @@
       draft.objects.some((words) => RESOURCES.includes(kindOf(words)) && named(words).includes(idOf(resource))),
   );
   const additions = $derived<New[]>([
-    ...(resource && /primitive|group/.test(kindOf(resource)) && !isHeld ? ['clone' as const] : []),
+    ...(resource && /primitive|group/.test(kindOf(resource)) && !isHeld && !isMachine(resource)
+      ? ['clone' as const]
+      : []),
     'location',
     'rule',
     'colocation',
@@ -69,7 +71,7 @@
     {:else if kind === 'fencing_topology'}<Topology {at} />
     {:else if !isTie(kind)}<p class="soft">{idOf(words)} has no form. Edit its text.</p>{/if}
   {/each}
-  {#if resource || draft.statements.some((words) => isTie(kindOf(words)))}
+  {#if (resource && idOf(resource)) || draft.statements.some((words) => isTie(kindOf(words)))}
     <section>
       <div class="head"><h2>Order and place</h2></div>
       {#each draft.statements as words, at (at)}

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { GAP, idOf, kindOf, named, word } from '../model/language';
+  import { GAP, idOf, isMachine, kindOf, named, word } from '../model/language';
   import type { Vocabulary } from '../model/types';
   import Icon from '../parts/Icon.svelte';
   import Choice from './Choice.svelte';
@@ -18,7 +18,10 @@
   const free = $derived.by(() => {
     const held = draft.objects.filter((one) => /^(group|clone|ms|master|bundle)$/.test(kindOf(one))).flatMap(named);
     return draft.ids(
-      (one) => (kindOf(one) === 'primitive' || (kindOf(one) === 'group' && !isGroup)) && !held.includes(idOf(one)),
+      (one) =>
+        (kindOf(one) === 'primitive' || (kindOf(one) === 'group' && !isGroup)) &&
+        !held.includes(idOf(one)) &&
+        (isGroup || !isMachine(one)),
     );
   });
   const fields = $derived([...(isGroup ? [] : OF_CLONES), ...vocabulary.resource]);

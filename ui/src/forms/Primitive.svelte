@@ -6,7 +6,7 @@
   import { advised } from '../model/seeds';
   import type { Vocabulary } from '../model/types';
   import { getDraft, known } from './draft.svelte';
-  import { SIZES } from './fields';
+  import { field, SIZES } from './fields';
   import Name from './Name.svelte';
   import Operations from './Operations.svelte';
   import Row from './Row.svelte';
@@ -25,6 +25,21 @@
     ...(agent.value?.actions.some((one) => one.name === 'migrate_to') ? ['allow-migrate'] : []),
   ]);
 
+  /** A few parameters are all shown. Of the many of a fence agent, those that most devices need. */
+  const usual = $derived.by(() => {
+    const own = (agent.value?.parameters ?? []).filter(
+      (one) => !one.is_deprecated && !/^(pcmk_|provides$|stonith-timeout$)/.test(one.name),
+    );
+    const common = isFencing ? ['ip', 'username', 'password', 'community'] : [];
+    return [...(own.length <= 8 ? own.map((one) => one.name) : common), 'pcmk_host_list'];
+  });
+
+  const meta = $derived([...vocabulary.resource, { ...field('definition'), is_internal: true }]);
+
+  const without = (isGone: (kind: string) => boolean) =>
+    parts(words)
+      .filter((part) => !isGone(kindOf(part)))
+      .flat();
   const idFor = (agent: string) => (agent.split(/[:/]/).at(-1) ?? '').toLowerCase();
 
   /** People type `IPaddr2` or `rackpdu`. A new resource gets a name, and the operations that its agent advises. */
@@ -33,19 +48,17 @@
     const fitting = offered.filter(
       (one) => one === text || idFor(one) === text.toLowerCase() || one.endsWith(`:${text}`),
     );
-    const chosen = fitting.find((one) => one.includes(':pacemaker:')) ?? fitting[0] ?? text;
+    const chosen =
+      fitting.find((one) => one.includes(':pacemaker:')) ??
+      fitting[0] ??
+      (isFencing && !text.includes(':') ? `stonith:${text}` : text);
     const [id, old] = [idOf(words), name];
-    draft.set(at, words.with(2, word(chosen)));
-    if (!draft.isNew(id)) return;
+    if (!draft.isNew(id)) return draft.set(at, words.with(2, word(chosen)));
+    // The parameters were those of another agent.
+    draft.set(at, without((kind) => kind === 'params' && chosen !== old).with(2, word(chosen)));
     if (!id || id === idFor(old)) draft.rename(id, freeId(idFor(chosen), draft.ids()));
     const found = await known.agent(chosen).catch(() => undefined);
-    if (found && name === chosen)
-      draft.set(at, [
-        ...parts(words)
-          .filter((part) => !kindOf(part).startsWith('op'))
-          .flat(),
-        ...advised(found),
-      ]);
+    if (found && name === chosen) draft.set(at, [...without((kind) => kind.startsWith('op')), ...advised(found)]);
   }
 </script>
 
@@ -77,11 +90,11 @@
       part="params"
       title="Parameters"
       fields={agent.value?.parameters ?? []}
-      first={isFencing ? ['pcmk_host_list', 'ip', 'username', 'password'] : []}
-      isFree={!agent.value}
+      first={usual}
+      isFree={!agent.value || isFencing}
     />
   {/key}
   <Operations {at} agent={agent.value} />
-  <Values {at} part="meta" title="Behaviour" fields={vocabulary.resource} first={isFencing ? [] : first} />
+  <Values {at} part="meta" title="Behaviour" fields={meta} first={isFencing ? [] : first} />
   {#if !isFencing}<Values {at} part="utilization" title="What it needs of a host" fields={SIZES} />{/if}
 {/if}

@@ -1,7 +1,7 @@
 <script lang="ts">
   import { api } from '../api';
   import { asked } from '../asked.svelte';
-  import { statements } from '../model/language';
+  import { pasted, statements } from '../model/language';
   import { getDraft } from './draft.svelte';
 
   /** The draft in the crm language, with the shell's completion. */
@@ -49,6 +49,14 @@
     else typed = null;
   }
 
+  function onPaste(event: ClipboardEvent): void {
+    const text = event.clipboardData?.getData('text') ?? '';
+    if (!text.trim().includes(' ') || pasted(text) === text) return;
+    event.preventDefault();
+    area.setRangeText(pasted(text), area.selectionStart, area.selectionEnd, 'end');
+    draft.write(area.value);
+  }
+
   $effect(() => document.getElementById(`${id}-${chosen}`)?.scrollIntoView({ block: 'nearest' }));
 </script>
 
@@ -64,6 +72,7 @@
   spellcheck="false"
   autocapitalize="none"
   oninput={onInput}
+  onpaste={onPaste}
   onkeydown={onKey}
   onblur={() => (typed = null)}
   onpointerdown={() => (typed = null)}></textarea>

@@ -26,7 +26,11 @@
   const hint = $derived(
     field.is_required ? 'required' : isTime ? 'time, such as 30s' : (KINDS[field.kind] ?? field.kind),
   );
-  const unset = $derived(field.default ? `default: ${field.default}` : 'not set');
+  const YES = /^(true|yes|on|y|1)$/i;
+  const standard = $derived(
+    field.kind === 'boolean' && field.default ? (YES.test(field.default) ? 'Yes' : 'No') : field.default,
+  );
+  const unset = $derived(standard ? `not set: ${standard}` : 'not set');
   const error = $derived(
     draft.notes
       .filter(

@@ -1,5 +1,5 @@
 <script lang="ts">
-  import { untrack } from 'svelte';
+  import { tick, untrack } from 'svelte';
 
   import { names } from '../model/format';
   import { idOf, values, withValue } from '../model/language';
@@ -27,6 +27,7 @@
   const draft = getDraft();
   const words = $derived(draft.statements[at] ?? []);
   const set = $derived(values(words, part));
+  let section: HTMLElement;
   let isOpen = $state(false);
   let filter = $state('');
   let added = $state<string[]>([]);
@@ -35,7 +36,9 @@
   /** A field stays in its place while it is filled. */
   const shown = $derived.by(() => {
     const isSet = untrack(() => set);
-    const wanted = fields.filter((one) => isSet.has(one.name) || one.is_required || first.includes(one.name));
+    const wanted = fields.filter(
+      (one) => !one.is_internal && (isSet.has(one.name) || one.is_required || first.includes(one.name)),
+    );
     return wanted.sort((one, other) => Number(other.is_required) - Number(one.is_required));
   });
   const unknown = $derived(
@@ -43,7 +46,9 @@
       (name, place, all) => all.indexOf(name) === place && !fields.some((one) => one.name === name),
     ),
   );
-  const rest = $derived(fields.filter((one) => !shown.includes(one) && (!one.is_hidden || set.has(one.name))));
+  const rest = $derived(
+    fields.filter((one) => !shown.includes(one) && !one.is_internal && (!one.is_deprecated || set.has(one.name))),
+  );
   const found = $derived(
     rest.filter((one) => `${one.name} ${one.about}`.toLowerCase().includes(filter.trim().toLowerCase())),
   );
@@ -53,10 +58,14 @@
     draft.set(at, withValue(words, part, name, value));
   }
 
-  function add(event: SubmitEvent): void {
+  async function add(event: SubmitEvent): Promise<void> {
     event.preventDefault();
-    added.push(another);
+    const name = another;
+    added.push(name);
+    isOpen ||= rest.some((one) => one.name === name);
     another = '';
+    await tick();
+    [...section.querySelectorAll('label')].find((label) => label.textContent === name)?.control?.focus();
   }
 </script>
 
@@ -66,7 +75,7 @@
   {/each}
 {/snippet}
 
-<section>
+<section bind:this={section}>
   <div class="head"><h2>{title}</h2></div>
   {@render rows([...shown, ...unknown.map((name) => field(name))])}
   {#if rest.length}

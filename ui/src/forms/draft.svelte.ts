@@ -5,8 +5,10 @@ import { api } from '../api';
 import {
   DROPPED,
   edit,
+  freeId,
   idOf,
   kindOf,
+  named,
   pair,
   renamed,
   RESOURCES,
@@ -15,6 +17,7 @@ import {
   withoutSecrets,
   type Word,
 } from '../model/language';
+import { nameFor, sentenceOf, wordsOf } from '../model/sentences';
 import type { Agent, Proposal, Vocabulary } from '../model/types';
 
 let vocabulary: Promise<Vocabulary> | undefined;
@@ -71,8 +74,12 @@ export class Draft {
     return this.objects.filter(isWanted).map(idOf).filter(Boolean);
   }
 
+  /** What a constraint can name: a clone, but not what is in it. */
   get resources(): string[] {
-    return this.ids((words) => RESOURCES.includes(kindOf(words))).sort();
+    const within = (isHolder: (words: Word[]) => boolean) => this.objects.filter(isHolder).flatMap(named);
+    const cloned = within((words) => ['clone', 'ms', 'master'].includes(kindOf(words)));
+    cloned.push(...within((words) => kindOf(words) === 'group' && cloned.includes(idOf(words))));
+    return this.ids((words) => RESOURCES.includes(kindOf(words)) && !cloned.includes(idOf(words))).sort();
   }
 
   isNew(id: string): boolean {
@@ -113,7 +120,21 @@ export class Draft {
   rename(old: string, name: string): void {
     const moved = (key: string) => (key.startsWith(`${old} `) ? name + key.slice(old.length) : key);
     this.secrets = Object.fromEntries(Object.entries(this.secrets).map(([key, value]) => [moved(key), value]));
-    this.write(renamed(this.text, old, name));
+    const before = this.statements.map(sentenceOf);
+    // The id of a new constraint follows, unless somebody has typed it.
+    const followed = (words: Word[], at: number) => {
+      const [was, is] = [before[at], sentenceOf(words)];
+      return was && is && this.isNew(was.id) && was.id === nameFor(was)
+        ? wordsOf({
+            ...is,
+            id: freeId(
+              nameFor(is),
+              this.ids((one) => idOf(one) !== is.id),
+            ),
+          })
+        : words;
+    };
+    this.write(rewritten(renamed(this.text, old, name), followed));
   }
 
   forget(): void {

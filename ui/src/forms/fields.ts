@@ -11,7 +11,8 @@ export function field(name: string, kind = 'string', about = '', standard?: stri
     help: '',
     is_required: false,
     is_secret: false,
-    is_hidden: false,
+    is_deprecated: false,
+    is_internal: false,
   };
 }
 

@@ -3,7 +3,19 @@ import { readdirSync, readFileSync, existsSync } from 'node:fs';
 import { expect, test } from 'vitest';
 
 import { fixOf } from './fixes';
-import { edit, idOf, pair, parse, print, renamed, statements, values, withoutSecrets, withValue } from './language';
+import {
+  edit,
+  idOf,
+  pair,
+  parse,
+  pasted,
+  print,
+  renamed,
+  statements,
+  values,
+  withoutSecrets,
+  withValue,
+} from './language';
 import { inWords, sentenceOf, wordsOf } from './sentences';
 import { written } from './tray';
 
@@ -61,6 +73,18 @@ test('an edit holds only what has changed, on its own lines', () => {
 test('a new name is followed, but not by a host of that name', () => {
   const text = 'primitive a Dummy\norder o Mandatory: a:promote ab\nlocation l ab 1: a';
   expect(renamed(text, 'a', 'z')).toBe('primitive z Dummy\norder o Mandatory: z:promote ab\nlocation l ab 1: a');
+});
+
+test('prompts and commands around pasted statements go', () => {
+  const guide = [
+    '# crm configure',
+    'crm(live)configure# primitive a Dummy',
+    'root@n1:~# crm configure group g a',
+    '# why',
+    'commit',
+    '',
+  ];
+  expect(pasted(guide.join('\r\n'))).toBe('primitive a Dummy\ngroup g a\n# why\n');
 });
 
 test('secrets are not kept', () => {

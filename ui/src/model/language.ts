@@ -227,3 +227,21 @@ export function agentOf(words: readonly Word[]): string {
 
 export const isDevice = (words: readonly Word[]) =>
   kindOf(words) === 'primitive' && agentOf(words).startsWith('stonith:');
+
+/** Statements as guides print them: without prompts, `crm configure`, and the commands around them. */
+export function pasted(text: string): string {
+  return text
+    .replace(/\r\n?/g, '\n')
+    .replace(
+      /^[ \t]*(?:crm\([^)\n]*\)\w*#[ \t]*|(?:\S*[#$>][ \t]+|\S+[ \t]+[#$][ \t]+)?(?:sudo +)?(?:hafen +)?crm +(?:-\w+ +)*configure[ \t]+(?=\S))/gm,
+      '',
+    )
+    .replace(
+      /^[ \t]*(?:(?:\S*[#$] +)?crm(?: configure)?|configure|commit|verify|show|end|up|quit|bye|exit)[ \t]*(?:\n|$)/gm,
+      '',
+    );
+}
+
+export const isMachine = (words: readonly Word[]) =>
+  kindOf(words) === 'primitive' &&
+  /^ocf:(hafen:(qemu|libvirt|xen)|heartbeat:(Xen|VirtualDomain))$/.test(agentOf(words));

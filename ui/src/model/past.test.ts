@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { folded } from './past';
+import { folded, touched } from './past';
 import type { Past } from './types';
 
 test('what is repeated is told once', () => {
@@ -18,4 +18,10 @@ test('what is repeated is told once', () => {
     [4, 2],
   ]);
   expect(folded([event(600_000, 'fails'), event(1, 'fails')], 9)).toHaveLength(2);
+});
+
+test('changes are told without the words of XML', () => {
+  expect(
+    touched(['new nvpair a', 'new rsc_location cli-prefer-web', 'deleted rsc_order o', 'new primitive vm1']),
+  ).toEqual(['new vm1', 'new option a', 'moved web', 'deleted order o']);
 });

@@ -20,3 +20,20 @@ export function folded(past: readonly Past[], most: number): Told[] {
   }
   return told.slice(0, most);
 }
+
+/** The objects of a change in the console's words, resources first. */
+export function touched(objects: readonly string[]): string[] {
+  const plain = (text: string) =>
+    text
+      .replace(/^(new|changed) rsc_location cli-prefer-/, 'moved ')
+      .replace(/^new rsc_location cli-ban-(.*)-on-/, 'banned $1 from ')
+      .replace(
+        /^deleted rsc_location cli-(prefer|ban)-/,
+        (_, kind) => `cleared the ${kind === 'ban' ? 'ban' : 'move'} of `,
+      )
+      .replace(/ (rsc_|primitive |node )/, ' ')
+      .replace(' nvpair ', ' option ');
+  return objects
+    .toSorted((one, other) => Number(other.includes(' primitive ')) - Number(one.includes(' primitive ')))
+    .map(plain);
+}

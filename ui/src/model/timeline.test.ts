@@ -28,7 +28,7 @@ test('a machine is down from the loss of its host until it starts, and not durin
 
 test('two minutes in a night take most of the width', () => {
   const night = 8 * 3_600_000;
-  const { at, folds } = scale([0, night, night + 60_000, night + 120_000, 2 * night]);
+  const { at, folds } = scale([0, ...Array.from({ length: 13 }, (_, at) => night + at * 10_000), 2 * night]);
   expect(folds).toHaveLength(2);
   expect(at(night + 120_000) - at(night)).toBeGreaterThan(75);
   expect([at(0), Math.round(at(2 * night))]).toEqual([0, 100]);

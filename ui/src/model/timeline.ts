@@ -66,7 +66,7 @@ export function lanes(events: readonly Happening[], from: number, to: number): L
 }
 
 /** Longer time without an event is folded. */
-const QUIET_MS = 120_000;
+const QUIET_MS = 20_000;
 
 /** Where times lie between 0 and 100. Busy time is to scale, and each quiet stretch has the same small width. */
 export function scale(times: readonly number[]): { at: (ms: number) => number; folds: [number, number][] } {

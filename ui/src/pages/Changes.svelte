@@ -115,7 +115,7 @@
         {/each}
       </ul>
       {#if outcome && proposals.some(({ change }) => change !== 'undo')}
-        <details>
+        <details open={proposals.some((one) => one.change === 'configure' && one.text)}>
           <summary>The same in the shell</summary>
           <pre class="text">{outcome.changes
               .map((one, at) => one.command ?? `# ${one.words}${statementsOf(proposals[at])}`)

@@ -28,7 +28,9 @@
     if (count('error')) return `${some(count('error'), 'error')}: the cluster does not work as it should`;
     if (count('warning')) return `${some(count('warning'), 'warning')}: it may not survive every failure`;
     if (parts.some((one) => one.isWaiting)) return 'Would we survive the next failure?';
-    return parts.some((one) => one.error) ? 'Not everything could be checked' : 'No check has found a risk';
+    return parts.some((one) => one.error)
+      ? 'Not everything could be checked'
+      : `No errors and no warnings${count('advice') ? ', but some advice' : ''}`;
   });
 </script>
 
@@ -97,7 +99,7 @@
             <span>
               {one.last
                 ? `${duration(one.expected_ms / 1000)}, at worst ${duration(one.worst_ms / 1000)}; ${one.last} is last`
-                : 'nothing starts elsewhere'}
+                : 'has nothing that would start elsewhere'}
             </span>
             <span class="parts" aria-hidden="true">
               {#each one.parts as part, at (at)}<i

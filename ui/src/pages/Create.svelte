@@ -39,7 +39,16 @@
   const disks = $state([{ place: '', size: '20G', path: '' }]);
   let typedBridges = $state<string>();
   let isStopped = $state(false);
-  const bridges = $derived(typedBridges ?? supplies.value?.bridges[0] ?? '');
+  /** Those of the site file, or else those that all hosts have. */
+  const site = asked(() => (supplies.value?.bridges.length === 0 ? true : null), api.site);
+  const offered = $derived.by(() => {
+    const [first = [], ...others] =
+      site.value?.hosts.map((host) => host.interfaces.flatMap((one) => (one.kind === 'bridge' ? one.name : []))) ?? [];
+    return site.value
+      ? first.filter((name) => others.every((all) => all.includes(name)))
+      : (supplies.value?.bridges ?? []);
+  });
+  const bridges = $derived(typedBridges ?? offered[0] ?? '');
   const placeOf = (disk: { place: string }) => disk.place || (pools[0]?.name ?? FOLDER);
   const hasFolder = $derived(disks.some((disk) => placeOf(disk) === FOLDER));
 
@@ -133,7 +142,7 @@
       label="Bridges"
       bind:value={() => bridges, (text) => (typedBridges = text)}
       placeholder="no network"
-      offers={supplies.value?.bridges ?? []}
+      offers={offered}
       about="One network card for each, such as br0 dmz."
     />
     <Input
@@ -151,7 +160,7 @@
     </details>
   </div>
   <Wished
-    wish={lack || supplies.isWaiting ? null : wish}
+    wish={lack || supplies.isWaiting || site.isWaiting ? null : wish}
     idle={lack}
     verb="Create it"
     next={toResource(form.name.trim())}

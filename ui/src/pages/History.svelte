@@ -5,9 +5,10 @@
   import { desk } from '../desk.svelte';
   import Choice from '../forms/Choice.svelte';
   import { clock, duration, names } from '../model/format';
+  import { touched } from '../model/past';
   import { namesInEvents } from '../model/resources';
   import { toHistory, type Route } from '../model/route';
-  import { lanes, stories } from '../model/timeline';
+  import { lanes, stories, type Story } from '../model/timeline';
   import type { Happening, View } from '../model/types';
   import Lanes from '../parts/Lanes.svelte';
   import Mark from '../parts/Mark.svelte';
@@ -24,6 +25,7 @@
     async ({ host }) => ({ ...(await api.events(host)), now: Date.now() }),
     200,
   );
+  const changes = asked(() => view.about.version, api.history);
   const all = $derived(log.value?.events ?? []);
   const from = $derived(Math.max(route.from, all[0]?.wall_ms ?? 0));
   const to = $derived(route.to || Math.max(log.value?.now ?? 0, (all.at(-1)?.wall_ms ?? 0) + 1000));
@@ -31,9 +33,13 @@
   const meant = $derived(namesInEvents(view, route.about));
   const isMeant = (event: Happening) =>
     !route.about || meant.has(event.resource ?? '') || event.about_host === route.about;
+  const isBad = ({ first, chain }: Story) =>
+    first.kind === 'host-lost' || [first, ...chain].some((one) => one.has_failed);
   const told = $derived(stories(events).filter(({ first, chain }) => [first, ...chain].some(isMeant)));
   const chosen = $derived(
-    told.find(({ first }) => first.number === route.story) ?? told.find(({ plans }) => plans.length),
+    told.find(({ first }) => first.number === route.story) ??
+      told.find(isBad) ??
+      told.find(({ plans }) => plans.length),
   );
   const drawn = $derived(
     lanes(all, from, to).filter(
@@ -55,8 +61,12 @@
   const go = (change: Partial<typeof route>) => desk.go(toHistory({ ...route, ...change }));
   const local = (ms: number) =>
     ms ? new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 16) : '';
-  const headline = ({ kind, text, cause }: Happening) =>
-    kind === 'change' ? `Changed by ${cause}` : cluster.told(kind === 'plan' ? cause : text);
+
+  function headline({ kind, text, cause, version }: Happening): string {
+    if (kind !== 'change') return cluster.told(kind === 'plan' ? cause : text);
+    const objects = changes.value?.find((one) => one.version === version)?.objects ?? [];
+    return `${cause.split(':')[0]}: ${names(touched(objects), 3) || text}`;
+  }
 </script>
 
 <div class="answer-head">
@@ -99,11 +109,10 @@
       </div>
       {#each told.slice(0, shown) as story (story.first.number)}
         {const { first, chain } = $derived(story)}
-        {const isBad = $derived(first.kind === 'host-lost' || [first, ...chain].some((one) => one.has_failed))}
         <div class="story">
           <Mark
-            mark={isBad ? 'bad' : first.kind === 'change' ? 'change' : 'run'}
-            label={isBad ? 'failure' : first.kind}
+            mark={isBad(story) ? 'bad' : first.kind === 'change' ? 'change' : 'run'}
+            label={isBad(story) ? 'failure' : first.kind}
           />
           <time>{clock(first.wall_ms, cluster.now)}</time>
           <button
@@ -152,7 +161,7 @@
         </ul>
       </details>
     </section>
-    <PastChanges />
+    <PastChanges {changes} />
   </div>
   <div>
     {#each chosen?.plans.slice(0, 1) ?? [] as event (`${event.host} ${event.number}`)}<PastPlan {event} />{/each}

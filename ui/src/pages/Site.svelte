@@ -1,6 +1,7 @@
 <script lang="ts">
   import { api } from '../api';
   import { asked } from '../asked.svelte';
+  import { cluster } from '../cluster.svelte';
   import SiteFile from '../forms/SiteFile.svelte';
   import { memory, names } from '../model/format';
   import type { Schemas, View } from '../model/types';
@@ -10,11 +11,12 @@
   import Waiting from '../parts/Waiting.svelte';
 
   let { view }: { view: View } = $props();
+  const SPACE_MS = 10_000;
   let round = $state(0);
   /** A lost cable or path is a problem of the cluster. */
   const basis = () => [round, view.about.version, view.problems.map(({ cause }) => cause.replace(/\d{4,}/g, ''))];
   const site = asked(basis, api.site);
-  const supplies = asked(basis, api.supplies);
+  const supplies = asked(() => [round, Math.floor(cluster.now / SPACE_MS)], api.supplies);
 
   const head = $derived.by(() => {
     const findings = site.value?.findings;

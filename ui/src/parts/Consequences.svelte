@@ -4,6 +4,7 @@
   import { place, subjects } from '../model/outcome';
   import type { Line, NextFailure, Outcome } from '../model/types';
   import { doubtOf, nextFailure } from '../model/verdict';
+  import Coded from './Coded.svelte';
   import Mark from './Mark.svelte';
 
   /** What a change leads to. `next` is null while the next failure is being worked out. */
@@ -35,7 +36,7 @@
     {#each outcome.errors as error, at (at)}
       <li>
         <Mark mark="no" /><span>Error</span>
-        <div class="red">{error}</div>
+        <div class="red"><Coded text={error} /></div>
       </li>
     {/each}
     {#each KINDS as [kind, word, mark] (kind)}
@@ -43,7 +44,7 @@
       {#each lines as line, at (at)}
         <li>
           <Mark {mark} /><span>{word}</span>
-          <div><b>{line.subject}</b> {place(line)}</div>
+          <div><b>{line.subject}</b> <Coded text={place(line)} /></div>
         </li>
       {:else}
         {#if ALWAYS.includes(kind)}<li class="soft">

@@ -23,7 +23,9 @@
       <li>
         <Mark mark={one.was_tried ? (one.succeeded ? 'yes' : 'bad') : 'unknown'} label={word} /><b>{one.device}</b>
         <span>
-          {word} from {one.by}{one.target ? `, about ${one.target}` : ''}{one.answer ? `: ${one.answer}` : ''}
+          {word} from {one.by}{one.target ? `, about ${one.target}` : ''}{one.answer && one.answer !== word
+            ? `: ${one.answer}`
+            : ''}
         </span>
       </li>
     {/each}

@@ -1,7 +1,7 @@
 <script lang="ts">
   import { desk } from '../desk.svelte';
   import { names } from '../model/format';
-  import { agentOf, CONSTRAINTS, idOf, kindOf, named, type Word } from '../model/language';
+  import { agentOf, CONSTRAINTS, idOf, isDevice, kindOf, named, pairsOf, type Word } from '../model/language';
   import { toEdit } from '../model/route';
   import Said from './Said.svelte';
 
@@ -14,7 +14,10 @@
   );
 
   function about(words: Word[]): string {
-    if (kindOf(words) === 'primitive') return agentOf(words);
+    const fenced = ['pcmk_host_list', 'hostlist', 'hostname', 'pcmk_host_map']
+      .map((name) => pairsOf(words).get(name))
+      .find(Boolean);
+    if (kindOf(words) === 'primitive') return agentOf(words) + (fenced && isDevice(words) ? `, fences ${fenced}` : '');
     if (named(words).length) return `${kindOf(words)} of ${names(named(words))}`;
     return words
       .slice(kindOf(words) === 'fencing_topology' ? 1 : 2)
@@ -39,7 +42,7 @@
       <button
         class="quiet"
         aria-label="Delete {id}"
-        onclick={() => desk.propose({ change: 'configure', text: '', replaces: [id] })}
+        onclick={({ detail }) => detail < 2 && desk.propose({ change: 'configure', text: '', replaces: [id] })}
       >
         Delete…
       </button>

@@ -1,15 +1,16 @@
 <script lang="ts">
   import { api } from '../api';
-  import { asked } from '../asked.svelte';
+  import { asked, type Asked } from '../asked.svelte';
   import { cluster } from '../cluster.svelte';
   import { desk } from '../desk.svelte';
   import { clock, names } from '../model/format';
+  import { touched } from '../model/past';
   import type { Change } from '../model/types';
   import Diff from './Diff.svelte';
   import Mark from './Mark.svelte';
   import Waiting from './Waiting.svelte';
 
-  const changes = asked(() => cluster.view?.about.version ?? null, api.history);
+  let { changes }: { changes: Asked<Change[]> } = $props();
   let opened = $state<string | null>(null);
   const difference = asked(() => opened, api.difference);
 
@@ -28,7 +29,7 @@
         <div>
           <b>{change.origin}</b>
           <p>
-            {clock(change.wall_ms, cluster.now)}, {change.version}: {names(change.objects, 4) ||
+            {clock(change.wall_ms, cluster.now)}, {change.version}: {names(touched(change.objects), 4) ||
               'nothing that has a name'}
           </p>
           <button class="link" aria-expanded={isOpen} onclick={() => (opened = isOpen ? null : change.version)}>

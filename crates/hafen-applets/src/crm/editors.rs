@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 
 use hafen_agents::{AgentClass, AgentName, Agents};
 use hafen_cib::Cib;
-use hafen_cib::checks::wrong_values;
+use hafen_cib::checks::{Severity, check, wrong_values};
 use hafen_cib::metadata::AgentMetadata;
 
 pub use super::catalogue::Installed;
 use super::findings::Findings;
+use super::findings::machines::harm;
 use crate::crm_resource::agents::{CLASSES, all};
 use crate::{fence_metadata, output, own_agents};
 
@@ -37,8 +38,31 @@ pub fn describe(agent: &AgentName) -> Result<AgentMetadata, String> {
 #[must_use]
 pub fn findings(before: &Cib, after: &Cib) -> (Vec<String>, Vec<String>) {
     let (found, known) = (Findings::of(before, after), wrong_values(before));
-    let wrong =
-        wrong_values(after).into_iter().filter(|value| !known.contains(value)).map(|value| value.to_string());
-    let bare = |line: String| line.trim_start_matches("error: ").trim_start_matches("warning: ").to_owned();
-    (wrong.chain(found.errors).map(bare).collect(), found.warnings.into_iter().map(bare).collect())
+    let wrong = wrong_values(after).into_iter().filter(|value| !known.contains(value));
+    let bare = |line: String| {
+        line.trim_start_matches("error: ")
+            .trim_start_matches("warning: ")
+            .replace("commit with force", "apply it despite this error")
+    };
+    let known = of_devices(before);
+    let warnings = found
+        .warnings
+        .into_iter()
+        .map(bare)
+        .chain(of_devices(after).into_iter().filter(|text| !known.contains(text)));
+    // The shell only warns of this harm, since scripts may rely on that.
+    let errors: Vec<String> = wrong.chain(found.errors).map(bare).chain(harm(before, after)).collect();
+    let warnings: BTreeSet<String> =
+        warnings.filter(|text| errors.iter().all(|error| !text.starts_with(error.as_str()))).collect();
+    (errors, warnings.into_iter().collect())
+}
+
+/// Warnings about fence devices, such as one that may run on the host that it fences.
+fn of_devices(cib: &Cib) -> Vec<String> {
+    let is_device = |id: &str| {
+        let mut above = std::iter::successors(cib.document().by_id(id), |one| one.parent());
+        above.any(|one| one.attribute("class") == Some("stonith") || one.name() == "fencing-level")
+    };
+    let found = check(cib).into_iter().filter(|one| one.severity != Severity::Error && is_device(&one.id));
+    found.map(|one| format!("{}; {}", one.problem, one.mend)).collect()
 }

@@ -1,6 +1,7 @@
 //! What is wrong with a change before it counts. What was wrong before, and is not touched, is in nobody's way.
 
 mod agents;
+pub(super) mod machines;
 
 use std::collections::BTreeSet;
 
@@ -30,6 +31,7 @@ impl Findings {
         found.warnings.extend(new.map(|finding| format!("warning: {}", text(&finding))));
         found.meta_attributes(before, after);
         found.misspelt_operations(before, after);
+        found.warnings.extend(machines::harm(before, after).iter().map(|harm| format!("warning: {harm}")));
         found
     }
 
@@ -45,7 +47,7 @@ impl Findings {
         for (id, name, options) in meta_names(after).filter(|(id, name, _)| !known.contains(&(id, name))) {
             // Old names were told of with what they are today.
             let is_told = self.warnings.iter().any(|warning| warning.contains(name));
-            if options::find(options, name).is_some() || is_told {
+            if options::find(options, name).is_some() || is_told || name == hafen_vm::DEFINITION {
                 continue;
             }
             if let Some(today) = hafen_crm::renamed_meta(name) {

@@ -11,6 +11,7 @@ use hafen_applets::editors::{self, Installed};
 use hafen_cib::Cib;
 use hafen_cib::catalogue::{self, Described};
 use hafen_cib::metadata::Parameter;
+use hafen_cib::options::{self, CLUSTER_OPTIONS, OWN_OPTIONS, OptionType};
 use hafen_crm::Filter;
 use hafen_operations::hiding;
 use serde::{Deserialize, Serialize};
@@ -53,8 +54,9 @@ pub(crate) struct Field {
     help: String,
     is_required: bool,
     is_secret: bool,
-    /// It is shown only where it is set: it is deprecated, or the cluster sets it.
-    is_hidden: bool,
+    is_deprecated: bool,
+    /// The cluster sets it itself.
+    is_internal: bool,
 }
 
 /// An operation of an agent, with the times that it advises.
@@ -153,9 +155,29 @@ fn of_option(option: &Described) -> Field {
         default: option.default.map(str::to_owned),
         choices: option.values.choices().iter().map(ToString::to_string).collect(),
         about: option.about.to_owned(),
-        is_hidden: option.generated || option.deprecated,
+        is_deprecated: option.deprecated,
+        is_internal: option.generated,
         ..Field::default()
     }
+}
+
+fn of_own_option(&(name, about): &(&str, &str)) -> Option<Field> {
+    let option = options::find(CLUSTER_OPTIONS, name)?;
+    let (kind, choices) = match option.values {
+        OptionType::Select(choices) => ("select", choices),
+        OptionType::Duration => ("duration", &[][..]),
+        OptionType::Integer => ("integer", &[][..]),
+        _ => ("string", &[][..]),
+    };
+    Some(Field {
+        name: name.to_owned(),
+        kind: kind.to_owned(),
+        default: option.default.map(str::to_owned),
+        choices: choices.iter().map(ToString::to_string).collect(),
+        about: about.to_owned(),
+        is_internal: name == hafen_site::PROPERTY,
+        ..Field::default()
+    })
 }
 
 fn of_parameter(parameter: Parameter) -> Field {
@@ -163,7 +185,8 @@ fn of_parameter(parameter: Parameter) -> Field {
     Field {
         is_required: parameter.required && default.is_none() && !parameter.deprecated,
         is_secret: is_secret(&parameter.name),
-        is_hidden: parameter.deprecated,
+        is_deprecated: parameter.deprecated,
+        is_internal: false,
         name: parameter.name,
         kind: parameter.content_type,
         default,
@@ -180,8 +203,9 @@ pub(crate) async fn vocabulary(
     _user: User,
 ) -> Result<Json<Vocabulary>, Refused> {
     let agents = console.block(|_| Ok(editors::agents().into_iter().collect())).await?;
-    let [cluster, resource] =
-        [catalogue::CLUSTER, catalogue::PRIMITIVE].map(|all| all.iter().map(of_option).collect());
+    let [cluster, resource] = [catalogue::CLUSTER, catalogue::PRIMITIVE].map(|all| all.iter().map(of_option));
+    let (cluster, resource) =
+        (cluster.chain(OWN_OPTIONS.iter().filter_map(of_own_option)).collect(), resource.collect());
     Ok(Json(Vocabulary { agents, cluster, resource }))
 }
 

@@ -108,10 +108,12 @@ pub(crate) fn here<T: DeserializeOwned>(cluster: &mut Cluster, inquiry: Inquiry)
 
 fn host(facts: Facts) -> SiteHost {
     // The interfaces of guests come and go.
+    let is_of_guest =
+        |name: &str| ["vnet", "vif", "tap", "macvtap"].iter().any(|start| name.starts_with(start));
     let links = facts
         .links
         .into_iter()
-        .filter(|(name, link)| name != "lo" && link.kind != "tun" && !name.starts_with("vif"));
+        .filter(|(name, link)| name != "lo" && !(is_of_guest(name) && link.addresses.is_empty()));
     let interfaces = links.map(|(name, link)| InterfaceView {
         addresses: link.addresses.iter().chain(&link.leased).map(ToString::to_string).collect(),
         name,

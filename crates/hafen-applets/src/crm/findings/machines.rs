@@ -1,0 +1,92 @@
+//! Changes that a cluster takes, and that harm virtual machines.
+
+use hafen_cib::{Cib, Element};
+use hafen_vm::{DEFINITION, Guest, virtual_machine, virtual_machines};
+
+/// What is wrong with a configuration's machines and sizes.
+fn faults(cib: &Cib) -> Vec<String> {
+    let mut all = Vec::new();
+    for id in virtual_machines(cib).into_iter().map(|vm| vm.id) {
+        let mut holders = std::iter::successors(cib.document().by_id(&id), |one| one.parent());
+        if holders.any(|one| matches!(one.name(), "clone" | "master")) {
+            all.push(format!("{id}: in a clone, this machine runs on several hosts at once, which destroys a disk that they share"));
+        }
+        if Guest::stored(cib, &id).is_some_and(|guest| guest.is_err()) {
+            all.push(format!("{id}: `definition` cannot be read. `hafen vm edit {id}` changes it"));
+        }
+    }
+    let sets = cib
+        .configuration()
+        .into_iter()
+        .flat_map(Element::descendants)
+        .filter(|one| one.name() == "utilization");
+    for (set, pair) in sets.flat_map(|set| set.children_named("nvpair").map(move |pair| (set, pair))) {
+        let owner =
+            set.parent().and_then(|owner| owner.attribute("uname").or(owner.id())).unwrap_or_default();
+        if let Some((name, value)) = pair.attribute("name").zip(pair.attribute("value"))
+            && value.trim().parse::<i64>().is_err()
+        {
+            all.push(format!("{owner}: the utilization `{name}` must be a whole number, not {value}"));
+        }
+    }
+    all
+}
+
+/// What a change adds to that, or takes away from a machine.
+pub(in crate::crm) fn harm(before: &Cib, after: &Cib) -> Vec<String> {
+    let (known, mut all) = (faults(before), faults(after));
+    all.retain(|fault| !known.contains(fault));
+    let new: Vec<_> =
+        virtual_machines(after).into_iter().filter(|vm| before.resource(&vm.id).is_none()).collect();
+    for vm in virtual_machines(before) {
+        let (id, stays) = (&vm.id, virtual_machine(after, &vm.id).is_some());
+        if stays
+            && after
+                .resource(id)
+                .zip(before.resource(id))
+                .is_some_and(|(now, was)| now.meta(DEFINITION).is_none() && was.meta(DEFINITION).is_some())
+        {
+            all.push(format!("{id}: without its `definition`, this machine cannot start again"));
+        }
+        let is_same = |other: &str| {
+            after
+                .resource(other)
+                .zip(before.resource(id))
+                .is_some_and(|(now, was)| now.instance_attributes() == was.instance_attributes())
+        };
+        if !stays && vm.should_run && new.iter().any(|other| is_same(&other.id)) {
+            all.push(format!("{id}: stop this machine before it gets another name. The cluster would take the two for different machines"));
+        }
+    }
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn harm_of(text: &str) -> String {
+        let [before, after] =
+            ["primitive vm ocf:hafen:libvirt params name=vm meta definition=x", text].map(|text| {
+                let mut cib = Cib::new();
+                hafen_crm::apply(&mut cib, &hafen_crm::parse(text).expect("a text"), hafen_crm::Mode::Update)
+                    .expect("it fits");
+                cib
+            });
+        harm(&before, &after).join("\n")
+    }
+
+    #[test]
+    fn what_would_run_a_machine_twice_or_never_again_is_named() {
+        let vm = "primitive vm ocf:hafen:libvirt params name=vm meta definition=x";
+        assert_eq!([harm_of(vm), harm_of("")], ["", ""]);
+        for (text, said) in [
+            (format!("{vm}\ngroup g vm\nclone c g"), "several hosts at once"),
+            (vm.replace(" meta definition=x", ""), "cannot start again"),
+            (vm.replace("primitive vm", "primitive www"), "before it gets another name"),
+            (format!("{vm} utilization hv_memory=1G"), "must be a whole number"),
+        ] {
+            assert!(harm_of(&text).contains(said), "{text}: {}", harm_of(&text));
+        }
+    }
+}
