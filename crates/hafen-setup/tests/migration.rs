@@ -83,6 +83,7 @@ fn the_set_up_is_done_once_and_can_be_taken_back() {
     assert_eq!((restarts(&stage, 1), restarts(&stage, 2)), (1, 1));
     assert_eq!(stage.text(1, AUTHORITY).unwrap(), stage.text(2, AUTHORITY).unwrap());
     assert_ne!(stage.text(1, AUTHORITY), stage.text(1, "/etc/pki/qemu/hafen/ca-cert.pem"));
+    assert!(stage.text(1, "/etc/pki/qemu/hafen/dh-params.pem").unwrap().contains("BEGIN DH PARAMETERS"));
     assert_ne!(stage.text(1, CONF), stage.text(2, CONF), "the host UUIDs differ");
     assert!(stage.text(1, CONF).unwrap().contains("\nkeepalive_count = 4\n"));
     migration::close(stage.host(1)).unwrap();

@@ -56,6 +56,11 @@ const QEMU: Layout = Layout {
     keys: ["/etc/pki/qemu/hafen/server-key.pem", "/etc/pki/qemu/hafen/client-key.pem"],
 };
 
+/// Without this file, the QEMU that receives a guest first searches for a prime. That takes a random time, and can look like a stalled migration.
+const DH_PATH: &str = "/etc/pki/qemu/hafen/dh-params.pem";
+/// The group ffdhe2048 of RFC 7919.
+const DH_GROUP: &str = include_str!("ffdhe2048.pem");
+
 fn all_paths() -> impl Iterator<Item = &'static str> {
     let paths = |one: Layout| [[one.authority, one.revoked], one.certificates, one.keys].concat();
     [LIBVIRT, QEMU].into_iter().flat_map(paths)
@@ -99,7 +104,7 @@ pub(super) fn put_foreign_aside(paths: &Paths) -> Result<Vec<String>, SetupError
 
 /// Removes our files, and brings back those that they replaced.
 pub(super) fn remove(paths: &Paths) -> Result<(), SetupError> {
-    for path in all_paths() {
+    for path in all_paths().chain([DH_PATH]) {
         if ours(paths, path).is_some() {
             disk::remove(&paths.at(path))?;
         }
@@ -126,6 +131,11 @@ pub(super) struct Wanted {
 }
 
 impl Wanted {
+    /// Whether libvirtd must be restarted for it. QEMU reads its group for each migration.
+    pub(super) fn needs_restart(&self) -> bool {
+        self.path != DH_PATH
+    }
+
     fn is_in_place(&self, paths: &Paths) -> bool {
         let owner = fs::metadata(paths.at(self.path)).ok().map(|file| file.uid());
         ours(paths, self.path) == self.pem && (self.reader.is_none() || owner == self.reader)
@@ -172,6 +182,12 @@ pub(super) fn outdated(host: &Host, qemu_user: Option<u32>) -> Result<Vec<Wanted
             reader: Some(user),
         }));
     }
+    // Somebody else's parameters do as well.
+    files.extend((!host.paths.at(DH_PATH).exists()).then(|| Wanted {
+        path: DH_PATH,
+        pem: Some(DH_GROUP.to_owned()),
+        reader: None,
+    }));
     files.retain(|file| !file.is_in_place(&host.paths));
     Ok(files)
 }

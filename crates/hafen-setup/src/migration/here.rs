@@ -98,7 +98,7 @@ fn apply(host: &Host, options: &Options) -> Result<Outcome, SetupError> {
 
 fn update_certificates(host: &Host, settings: &Settings) -> Result<(), SetupError> {
     let outdated = certificates::outdated(host, settings.qemu_user(&host.paths))?;
-    if !outdated.is_empty() {
+    if outdated.iter().any(certificates::Wanted::needs_restart) {
         libvirtd::plan_restart(&host.paths)?;
     }
     outdated.iter().try_for_each(|file| file.write(&host.paths))
