@@ -169,3 +169,30 @@ fn full_a_network_that_carries_nothing_is_taken_back_by_the_timer() {
     stand.run("host1", "hafen site check", 0);
     stand.nobody_was_fenced();
 }
+
+#[test]
+fn full_a_host_does_not_leave_before_another_can_take_its_resources() {
+    let Some(stand) = Stand::new() else { return };
+    // As `pingd`, this attribute is gone when a host has left.
+    let ready = |host: &str| format!("hafen attrd_updater -N {host} -n ready -U 1");
+    let resource = "hafen crm configure primitive web ocf:pacemaker:Dummy && hafen crm configure location needs web rule -inf: not_defined ready";
+    stand.run(
+        "host1",
+        &format!("{} && {} && {resource} && hafen crm_resource --wait", ready("host1"), ready("host2")),
+        0,
+    );
+    stand.says(
+        "host1",
+        "hafen site apply new.toml --yes",
+        75,
+        &["host1 was not changed: no other host can take web now"],
+    );
+    stand.says("host1", "hafen crm_resource -r web -W", 0, &["running on: host1"]);
+    stand.says(
+        "host1",
+        &format!("{} && hafen site apply new.toml --yes && hafen crm_resource -r web -W", ready("host2")),
+        0,
+        &["running on: host2"],
+    );
+    stand.nobody_was_fenced();
+}

@@ -7,8 +7,9 @@ use std::time::{Duration, Instant};
 
 use hafen_cib::Cib;
 use hafen_client::{Client, Waiting};
-use hafen_operations::{Cluster, Failure};
+use hafen_operations::{Cluster, Failure, HostMode};
 use hafen_protocol::client::StatusReport;
+use hafen_scheduler::Idle;
 use hafen_site::{Plan, Site, Stage, Work, pools};
 
 use super::worker::{self, CHANGE_TIMEOUT, Phase};
@@ -20,6 +21,8 @@ const DAEMON_TIMEOUT: Duration = Duration::from_secs(30);
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(600);
 /// LUNs and multipath devices appear within this time.
 const APPEAR_TIMEOUT: Duration = Duration::from_secs(30);
+/// A host that has come back can take resources within this time. Attributes such as `pingd` come late.
+const READY_TIMEOUT: Duration = Duration::from_secs(90);
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
 fn refused(failure: Failure) -> SetupError {
@@ -112,11 +115,18 @@ impl Apply<'_> {
 
     /// Carries a plan out, and makes the site the cluster's.
     pub fn run(&self, mut plan: Plan, tell: &mut dyn FnMut(&str)) -> Result<(), SetupError> {
+        let leavers = plan.works.iter().filter(|(.., work)| !work.restarts.is_empty());
+        let announced =
+            leavers.map(|(_, name, _)| self.stranded_by(name)).collect::<Result<Vec<_>, _>>()?.concat();
         for stage in Stage::ALL {
             self.admit(&plan)?;
             let works: Vec<_> = plan.works.iter().filter(|(of, ..)| *of == stage).collect();
             for (_, name, work) in works.iter().filter(|(.., work)| !work.steps.is_empty()) {
                 tell(&format!("{name}: {}", stage.name()));
+                if !work.restarts.is_empty() {
+                    self.must_be_whole()?;
+                    self.await_room(name, &announced)?;
+                }
                 self.order(name, stage, work, &plan)?;
             }
             if !works.is_empty() {
@@ -150,9 +160,6 @@ impl Apply<'_> {
             secrets: plan.secrets.clone(),
             digest: work.digest(),
         };
-        if !work.restarts.is_empty() {
-            self.must_be_whole()?;
-        }
         let here = |error: SetupError| {
             if name == self.host.name { SetupError::state(format!("{name}: {error}"), "") } else { error }
         };
@@ -252,6 +259,37 @@ impl Apply<'_> {
                 "All hosts must be online or in standby while networks change",
             )),
             None => Ok(()),
+        }
+    }
+
+    /// What could run nowhere while a host is away.
+    fn stranded_by(&self, host: &str) -> Result<Vec<Idle>, SetupError> {
+        let ((), preview) = cluster(self.host)?
+            .forecast(|draft| draft.set_host_mode(&[host], HostMode::Standby))
+            .map_err(refused)?;
+        Ok(preview.leaves_nowhere().cloned().collect())
+    }
+
+    /// A host does not leave if that would stop something of which the plan has not said so.
+    fn await_room(&self, host: &str, announced: &[Idle]) -> Result<(), SetupError> {
+        let (_waiting, end) = (
+            Waiting::new(format!("the other hosts to be ready for what {host} runs")),
+            Instant::now() + READY_TIMEOUT,
+        );
+        loop {
+            let mut stranded = self.stranded_by(host)?.into_iter();
+            let Some(Idle { resource, .. }) =
+                stranded.find(|one| announced.iter().all(|known| known.resource != one.resource))
+            else {
+                return Ok(());
+            };
+            if Instant::now() > end {
+                return Err(SetupError::state(
+                    format!("{host} was not changed: no other host can take {resource} now"),
+                    format!("See `hafen explain {resource}`, then run `hafen site apply` again"),
+                ));
+            }
+            thread::sleep(2 * LOOK_INTERVAL);
         }
     }
 
