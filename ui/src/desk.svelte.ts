@@ -125,9 +125,9 @@ class Desk {
   }
 
   /** The same for a change that was thought of with an earlier version: what others have changed since is not overwritten. */
-  proposeSince(version: string, added: Proposal): void {
+  proposeSince(version: string, ...added: Proposal[]): void {
     this.draft = { ...this.draft, since: this.draft.since ?? version };
-    this.propose(added);
+    this.propose(...added);
   }
 
   exchange(old: Proposal, other: Proposal): void {

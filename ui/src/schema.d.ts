@@ -939,13 +939,14 @@ export interface components {
             choices: string[];
             default?: string | null;
             help: string;
+            is_deprecated: boolean;
+            /** @description The cluster sets it itself. */
+            is_internal: boolean;
             is_required: boolean;
             is_secret: boolean;
             /** @description `string`, `integer`, `boolean`, `time`, `select`, … */
             kind: string;
             name: string;
-            is_deprecated: boolean;
-            is_internal: boolean;
         };
         /** @description A line of `hafen check`. */
         Finding: {
@@ -1086,6 +1087,8 @@ export interface components {
             cpus?: number | null;
             /** @description Where it runs, or may run. */
             hosts: string[];
+            /** @description It is left out where it is false. */
+            in_maintenance?: boolean | null;
             live_migration: boolean;
             /**
              * Format: int64
@@ -1109,7 +1112,6 @@ export interface components {
              * @description What it uses.
              */
             used_mib?: number | null;
-            in_maintenance?: boolean | null;
         };
         /** @description A disk that exists has a `path`. A new one has a `size`. */
         NewDisk: {
@@ -1268,7 +1270,7 @@ export interface components {
             force?: boolean;
             /**
              * @description Each has `change` (`move`, `ban`, `clear`, `start`, `stop`, `restart`, `manage`, `unmanage`, `maintain`, `end-maintenance`, `clean-up`, `online`,
-             *     `standby`, `maintenance`, `remove`, `undo`) and what it is about (`resource`, `host`, `until`, `id`, `version`). `configure` has a `text` in the crm
+             *     `standby`, `maintenance`, `remove`, `translate`, `undo`) and what it is about (`resource`, `host`, `until`, `id`, `version`). `configure` has a `text` in the crm
              *     language, and the ids of the objects that it `replaces`.
              */
             proposals: Record<string, never>[];
@@ -1334,6 +1336,8 @@ export interface components {
             /** @description In how many others it is. */
             depth: number;
             hosts: string[];
+            /** @description It is left out where it is false. */
+            in_maintenance?: boolean | null;
             /** @description `primitive`, `group`, `clone` or `bundle`. */
             kind: string;
             /** @description What contains it. */
@@ -1341,7 +1345,6 @@ export interface components {
             /** @description Its place in the configuration: what is contained follows what contains it. */
             place: number;
             state: string;
-            in_maintenance?: boolean | null;
         };
         /** @description A constraint. */
         Rule: {

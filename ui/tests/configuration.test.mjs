@@ -163,7 +163,18 @@ test('the text editor completes, and tells mistakes as the shell does', async ()
   await text.pressSequentially('gest');
   const line = (await text.inputValue()).split('\n').length;
   await says(page, new RegExp(`text:${line}:19: error[^]*did you mean \`guest\``));
+  await button(page, `Go to line ${line}`).click();
+  assert.equal(await text.evaluate((area) => area.value.slice(area.selectionStart, area.selectionEnd)), 'gest');
   await looks('text');
+  await button(page, 'Discard').click();
+});
+
+test("the book's old names are translated", async () => {
+  await page.goto(`${url}/config/text`);
+  await text.fill(`${await text.inputValue()}primitive clvm ocf:lvm2:clvmd meta target-role=Stopped`);
+  await says(page, 'is not installed');
+  await field(page, 'Translate old names to those of today').check();
+  await page.getByText('is not installed').waitFor({ state: 'detached' });
   await button(page, 'Discard').click();
 });
 

@@ -110,6 +110,8 @@ pub enum Proposal {
         #[serde(default)]
         replaces: Vec<String>,
     },
+    /// Old names of agents, parameters and options become those of today.
+    Translate,
     /// An earlier change is undone.
     Undo {
         /// The version of the configuration that it led to.
@@ -130,6 +132,7 @@ impl Proposal {
             Self::Ban { resource, host } => format!("Keep {resource} off {host}"),
             Self::Maintain { resource } => format!("Maintenance mode for {resource}"),
             Self::EndMaintenance { resource } => format!("End the maintenance of {resource}"),
+            Self::Translate => "Translate old names".to_owned(),
             Self::Configure { text, replaces } => rewriting::words(replaces, text),
             Self::Clear { resource } => format!("Remove what moves of {resource} left behind"),
             Self::Start { resource } => format!("Start {resource}"),
@@ -175,7 +178,7 @@ impl Proposal {
             Self::Standby { host } => format!("node standby {host}"),
             Self::Maintenance { host } => format!("node maintenance {host}"),
             Self::Remove { id } => format!("configure delete {id}"),
-            Self::Configure { .. } | Self::Undo { .. } => return None,
+            Self::Configure { .. } | Self::Translate | Self::Undo { .. } => return None,
         })
     }
 
@@ -197,6 +200,7 @@ impl Proposal {
             Self::Online { host } | Self::Standby { host } | Self::Maintenance { host } => host,
             Self::Remove { id } => id,
             Self::Configure { replaces, .. } => replaces.first().map_or("", String::as_str),
+            Self::Translate => "",
             Self::Undo { version } => version,
         }
     }
@@ -245,6 +249,10 @@ impl Proposal {
                 let node =
                     found.map(|found| found.node()).ok_or_else(|| Failure::NoSuchObject(id.clone()))?;
                 cib.document_mut().remove(node);
+                Ok(())
+            }),
+            Self::Translate => draft.change(|cib| {
+                *cib = hafen_cib::old_names::translate(cib).0;
                 Ok(())
             }),
             Self::Undo { version } => draft.undo_of(records, present, Some(version)).map(drop),

@@ -45,7 +45,11 @@ fn is_options(statement: &Statement) -> bool {
 /// What a text does to the objects that it replaces, in a few words.
 pub(crate) fn words(replaces: &[String], text: &str) -> String {
     let statements = hafen_crm::parse(&hafen_crm::plain_text(text)).unwrap_or_default();
-    let named: Vec<String> = statements.iter().map(|one| name_of(one).to_owned()).collect();
+    let name = |one: &Statement| match one.word.word {
+        "monitor" => format!("a monitor to {}", name_of(one)),
+        _ => name_of(one).to_owned(),
+    };
+    let named: Vec<String> = statements.iter().map(name).collect();
     let (changed, mut new): (Vec<_>, Vec<_>) = named.iter().partition(|id| replaces.contains(id));
     let options =
         statements.iter().filter(|one| is_options(one) && !replaces.iter().any(|id| id == name_of(one)));

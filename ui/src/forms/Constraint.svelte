@@ -7,7 +7,9 @@
     nameFor,
     OPERATORS,
     strength,
-    STRENGTHS,
+    verbs,
+    scoreFor,
+    isSet,
     wordsOf,
     type Condition,
     type Member,
@@ -59,14 +61,19 @@
   />
 {/snippet}
 {#snippet verb()}
-  <Choice label="How strongly" value={strength(sentence)} among={STRENGTHS[kind]} choose={(score) => set({ score })} />
+  <Choice
+    label="How strongly"
+    value={strength(sentence)}
+    among={verbs(sentence)}
+    choose={(wanted) => set({ score: scoreFor(sentence, wanted) })}
+  />
 {/snippet}
 
 <div class="constraint" role="group" aria-label={sentence.id}>
   <div class="sentence">
     {#if kind === 'order'}
       {#each members as { suffix }, place (place)}
-        {place ? 'then' : 'First'}
+        {strength(sentence) === 'Serialize' ? (place ? 'and' : '') : place ? 'then' : 'First'}
         <Choice
           label="Action {place + 1}"
           value={(suffix || (members[0]?.suffix ?? '')).replace('start', '')}
@@ -77,19 +84,21 @@
         {@render member(place)}
       {/each}
       {@render verb()}
+    {:else if isSet(sentence)}
+      {#each members.keys() as place (place)}{@render member(place)}{/each}
+      {@render verb()}
     {:else}
       {@render member(0)}
       {@render verb()}
-      {#each members.slice(1) as { suffix }, before (before)}
-        {before ? 'and' : ''}
-        {@render member(before + 1)}
+      {#if kind === 'colocation'}
+        {@render member(1)}
         <Choice
-          label="Role {before + 2}"
-          value={suffix}
+          label="Role 2"
+          value={members[1]?.suffix ?? ''}
           among={ROLES}
-          choose={(suffix) => setMember(before + 1, { suffix })}
+          choose={(suffix) => setMember(1, { suffix })}
         />
-      {/each}
+      {/if}
       {#if conditions.length}hosts where{:else if kind === 'location'}
         <Choice label="Host" value={sentence.host} among={hosts} choose={(host) => set({ host })} />
       {/if}
@@ -175,7 +184,16 @@
       </button>
       <p class="soft">An attribute is one of the host's, such as #uname or pingd, or date for the time.</p>
     {:else if kind !== 'location'}
-      <button class="quiet" onclick={() => set({ members: [...members, { name: GAP, suffix: '' }] })}>
+      <button
+        class="quiet"
+        onclick={() =>
+          set({
+            members: [
+              ...(kind === 'colocation' && !isSet(sentence) ? members.toReversed() : members),
+              { name: GAP, suffix: '' },
+            ],
+          })}
+      >
         <Icon name="plus" />Add a resource
       </button>
     {/if}

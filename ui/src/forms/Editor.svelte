@@ -24,15 +24,21 @@
   let refusal = $state('');
   let isAdding = $state(false);
 
+  let translates = $state(false);
+  const more = $derived(translates ? [{ change: 'translate' as const }] : []);
+  let text = $state<ReturnType<typeof Text>>();
+
   const hasGaps = $derived(
     hasForms && draft.statements.some((words) => !idOf(words) || words.some(({ text }) => text.split(':')[0] === GAP)),
   );
   const proposed = $derived.by(() => {
     const { proposal } = draft;
-    return proposal && !hasGaps ? { proposals: [...desk.draft.proposals, proposal], since: null } : null;
+    return proposal && !hasGaps ? { proposals: [...desk.draft.proposals, proposal, ...more], since: null } : null;
   });
   const outcome = asked(() => proposed, api.consider, 300);
   const errors = $derived(outcome.value?.errors ?? []);
+
+  const mistake = $derived(/^text:(\d+):(\d+)/.exec(outcome.error)?.slice(1).map(Number));
 
   $effect(() => {
     const warnings = outcome.value?.lines.filter(({ kind }) => kind === 'warning').map(({ reason }) => reason ?? '');
@@ -55,7 +61,7 @@
     try {
       if ((await api.consider(proposed)).errors.length && !despiteErrors) refusal = 'Correct the errors first.';
       else {
-        desk.proposeSince(draft.version, proposal);
+        desk.proposeSince(draft.version, proposal, ...more);
         leave();
       }
     } catch (error) {
@@ -68,7 +74,7 @@
 
 <div class="split editor">
   <div>
-    {#if hasForms}<Forms />{:else}<Text rows={24} />{/if}
+    {#if hasForms}<Forms />{:else}<Text bind:this={text} rows={24} />{/if}
   </div>
   <div class="beside">
     <section>
@@ -78,9 +84,21 @@
           {outcome.isWaiting ? 'is being worked out …' : desk.draft.proposals.length ? 'with your other changes' : ''}
         </span>
       </div>
-      {#if outcome.error}<pre class="text red" role="alert">{outcome.error}</pre>
-      {:else if outcome.value}<Consequences outcome={outcome.value} />
+      {#if outcome.error}
+        <!-- svelte-ignore a11y_no_noninteractive_tabindex -->
+        <pre class={['text', 'red', { marked: mistake }]} role="alert" tabindex="0">{outcome.error}</pre>
+        {#if mistake}<button class="link" onclick={() => text?.show(mistake[0] ?? 1, mistake[1] ?? 1)}>
+            Go to line {mistake[0]}
+          </button>{/if}
+      {:else if outcome.value}
+        <p class="step"><b>{outcome.value.changes.at(-1 - more.length)?.words}</b></p>
+        <Consequences outcome={outcome.value} />
       {:else if !outcome.isWaiting}<p class="soft">{hasGaps ? 'Fill in the form.' : 'Nothing is changed yet.'}</p>{/if}
+      {#if translates || draft.notes.some((note) => note.includes('config translate'))}
+        <label class="tick">
+          <input type="checkbox" bind:checked={translates} /> Translate old names to those of today
+        </label>
+      {/if}
       <div class="buttons adds">
         <button class="main" disabled={isAdding || cluster.isCutOff} onclick={() => add(false)}>
           Add to your changes
@@ -96,7 +114,7 @@
           <h2>As text</h2>
           <span>edit it here, too</span>
         </div>
-        <Text rows={10} />
+        <Text bind:this={text} rows={10} />
       </section>
     {/if}
   </div>

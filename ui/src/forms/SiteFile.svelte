@@ -11,6 +11,7 @@
   let { ended }: { ended: () => void } = $props();
   const KEPT = 'hafen-site-file';
   const LOOK_MS = 1000;
+  const LAST_LINES = 8;
   let applies = $state(0);
   const file = asked(() => applies, api.siteFile);
   let typed = $state(sessionStorage.getItem(KEPT));
@@ -142,7 +143,8 @@
         <span class="soft">{isCurrent || plan.isWaiting ? '' : 'Plan again first.'}</span>
       </div>
     {:else if progress}
-      <Diff text={progress.text} />
+      <div role="status"><Diff text={progress.text.trimEnd().split('\n').slice(-LAST_LINES).join('\n')} /></div>
+      <details><summary>All of its output</summary><Diff text={progress.text} /></details>
       {#if isRunning}<p class="step blue">
           This goes on without the page. It is cut off while {cluster.view?.about.host} changes its own network.
         </p>{/if}

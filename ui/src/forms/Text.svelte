@@ -49,6 +49,15 @@
     else typed = null;
   }
 
+  /** Selects the word at a line and column. */
+  export function show(line: number, column: number): void {
+    const at = area.value.split('\n', line - 1).reduce((sum, one) => sum + one.length + 1, 0) + column - 1;
+    // A browser scrolls to the cursor when it takes the focus.
+    area.setSelectionRange(at, at);
+    area.focus();
+    area.setSelectionRange(at, at + (/^\S*/.exec(area.value.slice(at))?.[0].length ?? 0));
+  }
+
   function onPaste(event: ClipboardEvent): void {
     const text = event.clipboardData?.getData('text') ?? '';
     if (!text.trim().includes(' ') || pasted(text) === text) return;

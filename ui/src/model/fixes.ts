@@ -18,6 +18,7 @@ const FIXES: [RegExp, (first: string, second: string) => Item][] = [
   ],
   [/^node (?:online|ready) (\S+)$/, (host) => ({ label: 'Bring it online', proposal: { change: 'online', host } })],
   [/^crm configure edit (\S+)$/, (id) => ({ label: 'Edit it', href: toEdit(id) })],
+  [/^config translate$/, () => ({ label: 'Translate', proposal: { change: 'translate' } })],
   [/^fence add/, () => ({ label: 'Add a fence device', href: toNew('device') })],
   [/^fence drill ([a-z\d]\S*) --real$/, (host) => ({ label: 'Drill…', href: toFence(host, true) })],
   [/^fence drill/, () => ({ label: 'To the devices', href: '/config/fencing' })],

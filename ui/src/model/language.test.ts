@@ -106,7 +106,16 @@ test('a constraint is a sentence that says the same again, or else stays text', 
   expect(said('location l a rule -inf: not_defined pingd or pingd number:lte 0')).toBe(
     'a never runs on hosts where pingd is not set or pingd is at most 0.',
   );
-  expect(said('colocation c inf: a b:Promoted')).toBe('a runs only where b (promoted) runs.');
+  expect(said('colocation c inf: a b:Promoted')).toBe('a runs only where the promoted b runs.');
+  expect(said('colocation c inf: a b c')).toBe('a, b and c run together.');
+  expect(said('colocation c 1000000: a b node-attribute=site')).toBe(
+    'a runs only where b runs (on any host with the same site).',
+  );
+  expect(said('location l a rule $role=Master -inf: date lt 2020-01-01')).toBe(
+    'The promoted a never runs on hosts where it is before 2020-01-01.',
+  );
+  expect(said('location l a 0: n1')).toBe('a does not mind n1.');
+  expect(said('order o Serialize: a b')).toBe('Never at the same time: start a and start b.');
   expect(said('order o a:promote b:start')).toBe('First promote a, then start b: always.');
   for (const text of [
     'order o ( a b ) c',

@@ -232,6 +232,7 @@ export const isDevice = (words: readonly Word[]) =>
 export function pasted(text: string): string {
   return text
     .replace(/\r\n?/g, '\n')
+    .replace(/(?<=\s)[–−](?=(inf\w*|\d+):)/gi, '-')
     .replace(
       /^[ \t]*(?:crm\([^)\n]*\)\w*#[ \t]*|(?:\S*[#$>][ \t]+|\S+[ \t]+[#$][ \t]+)?(?:sudo +)?(?:hafen +)?crm +(?:-\w+ +)*configure[ \t]+(?=\S))/gm,
       '',

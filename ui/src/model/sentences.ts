@@ -40,7 +40,7 @@ export const OPERATORS: Record<string, string> = {
 };
 
 /** The scores that have words, strongest first. Any other number is read like the second or third. */
-export const STRENGTHS = {
+const STRENGTHS = {
   location: { inf: 'always prefers', '100': 'prefers', '-100': 'avoids', '-inf': 'never runs on' },
   colocation: {
     inf: 'runs only where',
@@ -50,12 +50,45 @@ export const STRENGTHS = {
   },
   order: { Mandatory: 'always', Optional: 'if both are due', Serialize: 'never at the same time' },
 } as const;
+const TOGETHER = {
+  inf: 'run together',
+  '100': 'prefer to run together',
+  '-100': 'prefer to run apart',
+  '-inf': 'never run together',
+};
+
+/** Three or more resources in a colocation are a set: each goes where the one before it runs. */
+export const isSet = ({ kind, members }: Sentence) => kind === 'colocation' && members.length > 2;
+
+export function verbs(sentence: Sentence): Record<string, string> {
+  const all: Record<string, string> = isSet(sentence) ? TOGETHER : STRENGTHS[sentence.kind];
+  return strength(sentence) === '0'
+    ? {
+        ...all,
+        '0': isSet(sentence)
+          ? 'do not mind each other'
+          : sentence.kind === 'location'
+            ? 'does not mind'
+            : 'does not mind where',
+      }
+    : all;
+}
 
 export function strength({ kind, score }: Sentence): string {
   if (kind === 'order')
     return /^(0|optional|advisory)$/i.test(score) ? 'Optional' : /^serialize$/i.test(score) ? 'Serialize' : 'Mandatory';
-  return `${score.startsWith('-') ? '-' : ''}${/^[+-]?inf(inity)?$/i.test(score) ? 'inf' : '100'}`;
+  const isInfinite = /^[+-]?(inf(inity)?|mandatory)$/i.test(score) || Math.abs(Number(score)) >= 1_000_000;
+  return Number(score) === 0 ? '0' : `${score.startsWith('-') ? '-' : ''}${isInfinite ? 'inf' : '100'}`;
 }
+
+/** The score for other words. A number that only changes its direction keeps its size. */
+export function scoreFor(sentence: Sentence, wanted: string): string {
+  const size = strength(sentence).endsWith('100') && Math.abs(Number(sentence.score));
+  return size ? wanted.replace('100', String(size)) : wanted;
+}
+
+/** The role that a rule is about stands after the word `rule`. */
+const RULE_ROLE = '$role';
 
 export const isUnary = (operator: string) => operator.endsWith('defined');
 export const operatorWords = (operator: string) => OPERATORS[operator.replace(/^\w+:/, '')];
@@ -77,10 +110,11 @@ export function sentenceOf(words: readonly Word[]): Sentence | null {
   const kind = kindOf(words);
   if (kind !== 'location' && kind !== 'colocation' && kind !== 'order') return null;
   const rule = words.findIndex(({ raw }) => raw === 'rule');
-  const options = pairsOf(words);
+  const role = rule > 0 && words[rule + 1]?.name === RULE_ROLE ? words[rule + 1] : undefined;
+  const options = new Map([...pairsOf(words), ...(role ? [[RULE_ROLE, role.value ?? ''] as const] : [])]);
   const isOdd = ({ name, raw }: Word, at: number) =>
     name ? name.startsWith('$') || (rule > 0 && at > rule) : /^[[\](){}/]/.test(raw);
-  if (words.some(isOdd) || options.has('sequential')) return null;
+  if (words.some((one, at) => one !== role && isOdd(one, at)) || options.has('sequential')) return null;
   const [, id = '', ...rest] = words.filter(({ name }) => !name).map(({ text }) => text);
   const member = (text: string) => ({ name: text.split(':')[0] ?? '', suffix: text.split(':')[1] ?? '' });
   const score = (otherwise: string) => (rest[0]?.endsWith(':') ? (rest.shift() ?? '').slice(0, -1) : otherwise);
@@ -98,14 +132,20 @@ export function sentenceOf(words: readonly Word[]): Sentence | null {
 
 export function wordsOf({ kind, id, score, members, host, conditions, joiner, options }: Sentence): Word[] {
   const named = members.map(({ name, suffix }) => (suffix ? `${name}:${suffix}` : name));
-  const pairs = [...options].filter(([, value]) => value).map(([name, value]) => pair(name, value));
+  const given = [...options].filter(([, value]) => value).map(([name, value]) => pair(name, value));
+  const [pairs, role] = [
+    given.filter(({ name }) => name !== RULE_ROLE),
+    given.filter(({ name }) => name === RULE_ROLE),
+  ];
   if (kind !== 'location') return [...[kind, id, `${score}:`, ...named].map(word), ...pairs];
   const rule = conditions.flatMap(({ attribute, operator, value }, at) => [
     ...(at ? [joiner] : []),
     ...(isUnary(operator) ? [operator, attribute] : [attribute, operator, value]),
   ]);
-  const end = rule.length ? ['rule', `${score}:`, ...rule] : [`${score}:`, host];
-  return [...[kind, id, ...named].map(word), ...pairs, ...end.map(word)];
+  const end = rule.length
+    ? [word('rule'), ...role, ...[`${score}:`, ...rule].map(word)]
+    : [`${score}:`, host].map(word);
+  return [...[kind, id, ...named].map(word), ...pairs, ...end];
 }
 
 /** An id that says what the constraint does. */
@@ -117,49 +157,83 @@ export function nameFor(sentence: Sentence): string {
   return `${all[0]}-${isAgainst ? 'off' : 'on'}-${sentence.conditions[0]?.attribute.replace('#', '') ?? sentence.host.replace(GAP, 'any')}`;
 }
 
-const inRole = ({ name, suffix }: Member) =>
-  suffix && suffix !== 'Started' ? `${name} (${suffix.toLowerCase()})` : name;
+const ROLES: Partial<Record<string, string>> = {
+  master: 'promoted',
+  promoted: 'promoted',
+  slave: 'unpromoted',
+  unpromoted: 'unpromoted',
+};
+
+/** A resource, or its instance in a role. */
+function who({ options }: Sentence, { name, suffix }: Member): string {
+  const role = ROLES[(suffix || (options.get('role') ?? options.get(RULE_ROLE) ?? '')).toLowerCase()];
+  return role ? `the ${role} ${name}` : name;
+}
 
 function place({ host, conditions, joiner }: Sentence): string {
-  const one = ({ attribute, operator, value }: Condition) => `${attribute} ${operatorWords(operator)} ${value}`.trim();
+  const one = ({ attribute, operator, value }: Condition) =>
+    attribute === 'date'
+      ? `it is ${operator === 'lt' ? 'before' : 'after'} ${value}`
+      : `${attribute} ${operatorWords(operator)} ${value}`.trim();
   return conditions.length ? `hosts where ${conditions.map(one).join(` ${joiner} `)}` : host;
 }
 
+/** An action that is left out is that of the first member. */
+const actionOf = ({ members }: Sentence, { suffix }: Member) => suffix || members[0]?.suffix || 'start';
+const begun = (text: string) => text.replace(/^the /, 'The ');
+
 export function inWords(sentence: Sentence): string {
   const { kind, members, options } = sentence;
-  const verb = (STRENGTHS[kind] as Record<string, string>)[strength(sentence)];
-  const [first = '', ...others] = members.map(({ name, suffix }) =>
-    inRole({ name, suffix: suffix || (options.get('role') ?? '') }),
-  );
-  if (kind === 'location') return `${first} ${verb} ${place(sentence)}.`;
-  if (kind === 'colocation') return `${first} ${verb} ${names(others)} ${others.length > 1 ? 'run' : 'runs'}.`;
-  const action = ({ name, suffix }: Member) => `${suffix || members[0]?.suffix || 'start'} ${name}`;
-  return `First ${members.map(action).join(', then ')}: ${verb}.`;
+  const verb = verbs(sentence)[strength(sentence)];
+  const all = members.map((one) => who(sentence, one));
+  const same = options.has('node-attribute') ? ` (on any host with the same ${options.get('node-attribute')})` : '';
+  const actions = members.map((one) => `${actionOf(sentence, one)} ${one.name}`);
+  if (kind === 'location') return begun(`${all[0]} ${verb} ${place(sentence)}.`);
+  if (kind === 'colocation')
+    return begun(isSet(sentence) ? `${names(all)} ${verb}${same}.` : `${all[0]} ${verb} ${all[1]} runs${same}.`);
+  return strength(sentence) === 'Serialize'
+    ? `Never at the same time: ${names(actions)}.`
+    : `First ${actions.join(', then ')}: ${verb}.`;
+}
+
+function followsFromOrder(sentence: Sentence): string {
+  const { members, options } = sentence;
+  const [first, last] = [members[0], members.at(-1)].map((one) => ({
+    name: one?.name,
+    action: one && actionOf(sentence, one),
+  }));
+  if (strength(sentence) === 'Serialize') return 'Whichever comes second waits for the end of the other.';
+  const isSymmetrical = !/^(false|no|off|n|0)$/i.test(options.get('symmetrical') ?? '');
+  const areStarts = members.every((one) => actionOf(sentence, one) === 'start');
+  const back = isSymmetrical
+    ? areStarts
+      ? 'They stop in the reverse order.'
+      : 'The opposite actions go in the reverse order.'
+    : 'Nothing is said of the opposite actions.';
+  if (strength(sentence) === 'Optional') return `${last?.name} does not depend on ${first?.name}. ${back}`;
+  const restarts = areStarts && isSymmetrical ? ` If ${first?.name} restarts, so does ${last?.name}.` : '';
+  return `If the cluster cannot ${first?.action} ${first?.name}, it does not ${last?.action} ${last?.name}.${restarts} ${back}`;
 }
 
 /** What follows from it. */
 export function follows(sentence: Sentence): string {
-  const { kind, members, score, options } = sentence;
-  const [a, b] = members.map(({ name }) => name);
-  const last = members.at(-1)?.name;
-  const weighed = `Its score, ${score}, is weighed against stickiness and other constraints.`;
-  const back =
-    options.get('symmetrical') === 'false'
-      ? 'It does not hold the other way round.'
-      : 'They stop in the reverse order.';
-  const isSet = kind === 'colocation' && members.length > 2;
+  const { kind, members, score } = sentence;
+  if (kind === 'order') return followsFromOrder(sentence);
+  const [a, b] = members.map((one) => who(sentence, one));
   const all: Record<string, string> = {
     'location inf': `${a} goes there whenever it can, also back after a failure. Otherwise it runs elsewhere.`,
-    'location -inf': `${a} is stopped rather than run there, even if no other host is left.`,
-    'colocation inf': isSet
+    'location -inf': `${a} does not run there, even if no other host is left.`,
+    'colocation inf': isSet(sentence)
       ? `If one cannot run, neither do those after it. ${a} does not depend on any.`
       : `If ${b} cannot run, neither does ${a}. ${b} can run without ${a}.`,
-    'colocation -inf': isSet
-      ? 'Each needs a host of its own. If there are too few, the last ones are stopped.'
-      : `If only one host is left, ${b} runs there and ${a} is stopped.`,
-    'order Mandatory': `If ${a} cannot, ${last} waits. If ${a} restarts, so does ${last}. ${back}`,
-    'order Optional': `${last} does not need ${a}, and does not restart with it.`,
-    'order Serialize': 'The one that comes second waits for the end of the other.',
+    'colocation -inf': isSet(sentence)
+      ? 'Each needs a host of its own. If there are too few, the last ones do not run.'
+      : `If only one host is left, ${b} runs there and ${a} does not.`,
   };
-  return all[`${kind} ${strength(sentence)}`] ?? `${weighed} ${a} runs even if this cannot be met.`;
+  const size = Number.isNaN(Number(score)) ? `The higher a host's ${score}, the more. That` : `Its score, ${score},`;
+  const weighed =
+    strength(sentence) === '0'
+      ? 'A score of 0 gives no preference.'
+      : `${size} is weighed against stickiness and other constraints.`;
+  return begun(all[`${kind} ${strength(sentence)}`] ?? weighed).replace('. the ', '. The ');
 }

@@ -4,6 +4,7 @@ import type { Outcome, Proposal } from './types';
 
 /** What a change is about. */
 export function subject(proposal: Proposal): string {
+  if (proposal.change === 'translate') return 'old names';
   if ('resource' in proposal) return proposal.resource;
   if ('text' in proposal)
     return [...new Set([...statements(proposal.text).map(({ words }) => idOf(words)), ...proposal.replaces])].join(
@@ -21,6 +22,7 @@ export function words(proposal: Proposal): string {
     maintain: 'Maintenance mode for',
     'end-maintenance': 'End the maintenance of',
     configure: 'Configure',
+    translate: 'Translate',
     clear: 'Remove the move constraints of',
     start: 'Start',
     stop: 'Stop',

@@ -45,6 +45,7 @@ export type Proposal =
   | { change: 'configure'; text: string; replaces: string[] }
   | { change: 'clean-up'; resource: string; host?: string }
   | { change: 'online' | 'standby' | 'maintenance'; host: string }
+  | { change: 'translate' }
   | { change: 'remove'; id: string }
   | { change: 'undo'; version: string };
 

@@ -10,6 +10,7 @@
   import { words } from '../model/tray';
   import type { NextFailure, Proposal } from '../model/types';
   import Consequences from '../parts/Consequences.svelte';
+  import Difference from '../parts/Difference.svelte';
   import Dispute from '../parts/Dispute.svelte';
   import Icon from '../parts/Icon.svelte';
   import Mark from '../parts/Mark.svelte';
@@ -96,6 +97,11 @@
             />
             <div class={[{ red: desk.faulty === at }]}>
               {outcome?.changes[at]?.words ?? words(proposal)}
+              {#if proposal.change === 'undo'}
+                <details>
+                  <summary>The change that is taken back</summary><Difference version={proposal.version} />
+                </details>
+              {/if}
               {#if proposal.change === 'configure' && desk.faulty === at}
                 <textarea
                   class="code"

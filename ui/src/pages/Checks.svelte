@@ -67,8 +67,7 @@
       {#if capacity.value}
         {const { hosts_lost: lost, hosts, findings: lacks } = $derived(capacity.value)}
         <p>
-          {lacks.length ? 'Not all machines are sure of' : 'All machines have'} a place after the loss of any {lost ===
-          1
+          {lacks.length ? 'Not everything is sure of' : 'All machines have'} a place after the loss of any {lost === 1
             ? 'one host'
             : `${lost} hosts`}.
         </p>

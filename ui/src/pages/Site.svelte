@@ -54,7 +54,9 @@
       <ul class="rows fate">
         {#each host.interfaces as one (one.name)}
           <li>
-            <Mark mark={one.is_up ? (one.has_carrier ? 'run' : 'look') : 'off'} /><b>{one.name}</b><span>
+            <Mark mark={one.is_up ? (one.has_carrier || one.kind === 'bridge' ? 'run' : 'look') : 'off'} /><b>
+              {one.name}
+            </b><span>
               {about(one)}
             </span>
           </li>

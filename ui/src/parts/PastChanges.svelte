@@ -1,18 +1,16 @@
 <script lang="ts">
-  import { api } from '../api';
-  import { asked, type Asked } from '../asked.svelte';
+  import type { Asked } from '../asked.svelte';
   import { cluster } from '../cluster.svelte';
   import { desk } from '../desk.svelte';
   import { clock, names } from '../model/format';
   import { touched } from '../model/past';
   import type { Change } from '../model/types';
-  import Diff from './Diff.svelte';
+  import Difference from './Difference.svelte';
   import Mark from './Mark.svelte';
   import Waiting from './Waiting.svelte';
 
   let { changes }: { changes: Asked<Change[]> } = $props();
   let opened = $state<string | null>(null);
-  const difference = asked(() => opened, api.difference);
 
   /** What the cluster does by itself is not undone. */
   const isUndoable = (change: Change) => change.origin.includes(': ') && !change.undone_by;
@@ -35,10 +33,7 @@
           <button class="link" aria-expanded={isOpen} onclick={() => (opened = isOpen ? null : change.version)}>
             Before and after
           </button>
-          {#if isOpen && !difference.isWaiting}
-            <Waiting on={difference} />
-            {#if difference.value}<Diff text={difference.value.diff || 'Only hidden values differ.'} />{/if}
-          {/if}
+          {#if isOpen}<Difference version={change.version} />{/if}
         </div>
         {#if change.undone_by}
           <span class="soft">undone by {change.undone_by}</span>

@@ -24,7 +24,7 @@ const ATTEMPTS: u32 = 20;
 #[derive(Debug, Clone, Deserialize, ToSchema)]
 pub(crate) struct Proposed {
     /// Each has `change` (`move`, `ban`, `clear`, `start`, `stop`, `restart`, `manage`, `unmanage`, `maintain`, `end-maintenance`, `clean-up`, `online`,
-    /// `standby`, `maintenance`, `remove`, `undo`) and what it is about (`resource`, `host`, `until`, `id`, `version`). `configure` has a `text` in the crm
+    /// `standby`, `maintenance`, `remove`, `translate`, `undo`) and what it is about (`resource`, `host`, `until`, `id`, `version`). `configure` has a `text` in the crm
     /// language, and the ids of the objects that it `replaces`.
     #[schema(value_type = Vec<Object>)]
     proposals: Vec<Proposal>,
