@@ -53,7 +53,10 @@ for (const agent of agents) {
     await page.getByRole('heading', { name: 'Operations' }).waitFor();
     await type(page, 'Name', 'tried');
     const more = page.locator('section', { hasText: /^Parameters/ }).locator('.rest > summary');
-    if (await more.count()) await more.click();
+    if (await more.count()) {
+      await more.click();
+      await page.locator('.rest .field').first().waitFor();
+    }
     const offered = parameters.filter((one) => !one.is_deprecated);
     assert.equal(
       await page

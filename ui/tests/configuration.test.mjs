@@ -205,6 +205,12 @@ test('roles and users', async () => {
   await add(page);
   await apply(page);
   assert.match(shown(), /^role role read cib write meta:guest:target-role\nacl_target ops1 role$/m);
+  await page.goto(`${url}/config/rights`);
+  await button(page, 'Enforce these rights…').click();
+  await page.getByRole('link', { name: 'Look and apply' }).click();
+  await says(page, 'demo, you could not take this back');
+  assert.ok(await page.getByRole('button', { name: /^Apply/ }).isDisabled());
+  await button(page, 'Discard all').click();
 });
 
 test('the fix of a problem is a proposed change', async () => {
@@ -237,5 +243,13 @@ test('a fencing is in the checks, and in the history with its plan and a what-if
     .getByText(/^\d\d:\d\d:\d\d: /)
     .waitFor();
   await looks('checks');
+});
+
+test('meatware asks for a word on the board', async () => {
+  hafen('crm_resource', '--wait');
+  hafen('crm', 'configure', 'fencing_topology', 'meatware');
+  hafen('lab', 'kill', 'host2');
+  await page.goto(url);
+  await page.getByRole('link', { name: 'Is host2 off?' }).first().waitFor();
   assert.deepEqual(faults, []);
 });

@@ -324,7 +324,30 @@ fn rows(picture: &Picture, moment: &dyn Fn(u64) -> String, asks: &BTreeSet<&str>
         !picture.sees_all() && one.kind == "host" && host.is_some_and(|host| host.state == "offline")
     };
     let all = problems(picture, moment).into_iter().filter(|one| !is_unseen(one));
-    all.map(|one| problem(one, asks)).chain(last_fencing(picture, moment)).collect()
+    let has_meatware = picture.status.resources.iter().any(|one| one.agent == "stonith:meatware");
+    let pending =
+        picture.fencings.iter().filter(|record| has_meatware && record.outcome == FenceOutcome::Pending);
+    let pending: BTreeSet<&str> = pending.map(|record| record.target.as_str()).collect();
+    let row = |one: Problem| match problem(one, asks) {
+        row if row.asks_about.is_none()
+            && row.host.as_deref().is_some_and(|host| pending.contains(host))
+            && row.resource.is_none() =>
+        {
+            ProblemView {
+                why: [
+                    row.why.as_str(),
+                    "If it is the turn of meatware, the cluster waits for your word that it is off",
+                ]
+                .join(". ")
+                .trim_start_matches(". ")
+                .to_owned(),
+                asks_about: row.host.clone(),
+                ..row
+            }
+        }
+        row => row,
+    };
+    all.map(row).chain(last_fencing(picture, moment)).collect()
 }
 
 /// A recovery that went well leaves no problem behind, but whoever looks in the morning should learn of it.

@@ -9,7 +9,13 @@
 </script>
 
 <!-- On change, not on input: half of a name may be that of another object. -->
-<Row label="Name" {about}>
+<Row
+  label="Name"
+  {about}
+  error={/^([\p{L}_][\p{L}\d_.@-]*)?$/u.test(name)
+    ? ''
+    : 'A name begins with a letter, and has only letters, digits, - _ and .'}
+>
   {#snippet children(id)}
     <input
       {id}

@@ -70,6 +70,12 @@ test('an edit holds only what has changed, on its own lines', () => {
   expect(ids).toEqual(['n1', 'n2', 'o', 'property', 't']);
 });
 
+test('options that are only set leave the others alone', () => {
+  const original = 'property o: \\\n a=1 \\\n b=2\nprimitive p Dummy\n';
+  expect(edit(original, original.replace('b=2', 'b=3 c=4'))).toEqual({ text: 'property o: b=3 c=4', replaces: [] });
+  expect(edit(original, original.replace('b=2', ''))?.replaces).toEqual(['o']);
+});
+
 test('a new name is followed, but not by a host of that name', () => {
   const text = 'primitive a Dummy\norder o Mandatory: a:promote ab\nlocation l ab 1: a';
   expect(renamed(text, 'a', 'z')).toBe('primitive z Dummy\norder o Mandatory: z:promote ab\nlocation l ab 1: a');

@@ -187,6 +187,18 @@ export function withoutSecrets(text: string, mask = DROPPED): string {
   return rewritten(text, (words) => words.map((one) => (isOpen(one) ? pair(one.name ?? '', mask) : one)));
 }
 
+/** A set of options that loses none, as a statement of only its new values. Others may then change the rest. */
+function changedOptions(original: string, words: readonly Word[]): string | undefined {
+  if (!OPTIONS.includes(kindOf(words))) return undefined;
+  const old = statements(original).find((one) => idOf(one.words) === idOf(words))?.words ?? [];
+  const [before, after] = [pairsOf(old), pairsOf(words)];
+  const isPlain = [old, words].every((all) => all.slice(2).every(({ name }) => name));
+  const left = words.filter(({ name = '', value }, at) => at === 0 || !after.has(name) || before.get(name) !== value);
+  const isAdding =
+    isPlain && before.size > 0 && [...before.keys()].every((name) => after.has(name)) && pairsOf(left).size > 0;
+  return isAdding ? left.map(({ raw }) => raw).join(' ') : undefined;
+}
+
 /**
  * What an edit has changed, or null. Objects that are as they were become empty lines: so a large configuration is small to send, others may change the
  * rest meanwhile, and mistakes keep their line numbers.
@@ -202,13 +214,15 @@ export function edit(original: string, text: string): { text: string; replaces: 
   };
   const [before, after] = [meanings(original), meanings(text)];
   const isSame = (id: string) => before.get(id) === after.get(id);
-  const replaces = [...before.keys()].filter((id) => !isSame(id));
-  const left = statements(text)
-    .filter((one) => isEmpty(one) || isSame(idOf(one.words)))
-    .reduceRight(
-      (made, { lead, end }) => made.slice(0, lead) + made.slice(lead, end).replace(/[^\n]+/g, '') + made.slice(end),
-      text,
-    );
+  const changed = new Map(statements(text).map(({ words }) => [idOf(words), changedOptions(original, words)]));
+  const replaces = [...before.keys()].filter((id) => !isSame(id) && !changed.get(id));
+  const left = statements(text).reduceRight((made, one) => {
+    const [id, lines] = [idOf(one.words), made.slice(one.lead, one.end).replace(/[^\n]+/g, '')];
+    const kept = isEmpty(one) || isSame(id) ? '' : changedOptions(original, one.words);
+    return kept === undefined || (kept && !changed.get(id))
+      ? made
+      : made.slice(0, one.lead) + kept + lines + made.slice(one.end);
+  }, text);
   return replaces.length || statements(left).length ? { text: left.trimEnd(), replaces } : null;
 }
 

@@ -96,9 +96,8 @@
     {#if tab === 'rights'}
       <p class="soft">
         {hasLists
-          ? 'These rights are enforced.'
-          : 'These rights are not enforced: all users of the group haclient may do everything.'}
-        While they are, a user without a role may do nothing. That includes you, {desk.user}.
+          ? 'These rights are enforced: a user without a role may do nothing.'
+          : 'These rights are not enforced yet: all users of the group haclient may do everything.'}
       </p>
     {/if}
     <section><Objects objects={listed} none={list.none} /></section>

@@ -120,7 +120,7 @@ pub(crate) async fn capacity(
     );
     if !report.keeps_quorum() {
         findings.push(warning(
-            "the remaining hosts would have no quorum".to_owned(),
+            format!("after the loss of {} more, the remaining hosts would have no quorum", report.hosts_lost),
             "See `hafen quorum`".to_owned(),
         ));
     }

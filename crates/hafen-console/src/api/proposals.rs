@@ -6,12 +6,14 @@ use std::time::{Duration, Instant};
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
+use hafen_cib::{Cib, acl};
 use hafen_operations::{Cluster, Considered, Failure, Obstacle, PROPOSALS_MAXIMUM, Proposal, Stranded};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::access::User;
 use crate::answers::Refused;
+use crate::guard::said;
 use crate::outcome::Outcome;
 use crate::server::Console;
 
@@ -106,6 +108,26 @@ pub(crate) fn considered(cluster: &mut Cluster, proposed: &Proposed) -> Result<C
     })
 }
 
+/// The outcome, with an error if the user could not change the rights again afterwards.
+fn outcome_for(user: &str, considered: &Considered, proposed: &Proposed) -> Outcome {
+    let administers = |cib: &Cib| {
+        if !cib.property_boolean("enable-acl") {
+            return true;
+        }
+        let groups = said("id", &["-Gn", "--", user]).split_whitespace().map(str::to_owned).collect();
+        let (user, mut open) = (acl::User { name: user.to_owned(), groups }, cib.clone());
+        open.set_property("enable-acl", "false");
+        !acl::applies(cib, &user) || acl::allowed(cib, &open, &user).is_ok()
+    };
+    let mut outcome = Outcome::of(considered, &proposed.proposals);
+    if !administers(&considered.after) && administers(&considered.before) {
+        outcome.errors.push(format!(
+            "{user}, you could not take this back. First give yourself a role that may change everything"
+        ));
+    }
+    outcome
+}
+
 /// What changes would lead to together.
 #[utoipa::path(post, path = "/api/v1/proposals/consider", request_body = Proposed,
     responses((status = 200, body = Outcome), (status = 409, body = Refused), (status = 422, body = Refused)))]
@@ -114,8 +136,9 @@ pub(crate) async fn consider(
     user: User,
     Json(proposed): Json<Proposed>,
 ) -> Result<Json<Outcome>, Refused> {
+    let name = user.name.clone();
     let outcome = console
-        .work(&user, move |cluster| Ok(Outcome::of(&considered(cluster, &proposed)?, &proposed.proposals)));
+        .work(&user, move |cluster| Ok(outcome_for(&name, &considered(cluster, &proposed)?, &proposed)));
     outcome.await.map(Json)
 }
 
@@ -143,7 +166,7 @@ pub(crate) async fn apply(
     let applied = console.work(&user, move |cluster| {
         for _ in 0..ATTEMPTS {
             let considered = considered(cluster, &proposed)?;
-            let outcome = agreed(&proposed, Outcome::of(&considered, &proposed.proposals))?;
+            let outcome = agreed(&proposed, outcome_for(&who.name, &considered, &proposed))?;
             if began.elapsed() > APPLIED_WITHIN {
                 let text = "It took too long to find out what this leads to. Nothing was changed: try fewer changes at a time";
                 return Err(Refused::new(StatusCode::GATEWAY_TIMEOUT, "too-slow", text));
