@@ -38,8 +38,8 @@ pub fn plain_text(text: &str) -> Cow<'_, str> {
             // Of no width, so nobody sees them.
             '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}' | '\u{ad}' => continue,
             '\u{a0}' | '\u{1680}' | '\u{2000}'..='\u{200a}' | '\u{202f}' | '\u{205f}' | '\u{3000}' => ' ',
-            '“' | '”' | '„' | '‟' | '«' | '»' => '"',
-            '‘' | '’' | '‚' | '‛' => '\'',
+            '“' | '”' | '„' | '‟' | '«' | '»' | '″' => '"',
+            '‘' | '’' | '‚' | '‛' | '′' => '\'',
             _ => letter,
         };
         plain.push(letter);
@@ -69,6 +69,7 @@ mod tests {
             ("params x=“a b” y=‘c’", "params x=\"a b\" y='c'"),
             ("\u{1b}[32mprimitive\u{1b}[0m a", "primitive a"),
             ("\u{1b}]0;title\u{7}primitive a", "primitive a"),
+            ("x=”100″ y=’6′", "x=\"100\" y='6'"),
             ("pri\u{200b}mitive a", "primitive a"),
             ("primitive\u{3000}a", "primitive a"),
         ] {

@@ -84,6 +84,7 @@ test('a new name is followed, but not by a host of that name', () => {
 test('prompts and commands around pasted statements go', () => {
   const guide = [
     '# crm configure',
+    'sudo crm configure',
     'crm(live)configure# primitive a Dummy',
     'root@n1:~# crm configure group g a',
     '# why',

@@ -252,7 +252,7 @@ export function pasted(text: string): string {
       '',
     )
     .replace(
-      /^[ \t]*(?:(?:\S*[#$] +)?crm(?: configure)?|configure|commit|verify|show|end|up|quit|bye|exit)[ \t]*(?:\n|$)/gm,
+      /^[ \t]*(?:(?:\S*[#$] +)?(?:sudo +)?crm(?: configure)?|configure|commit|verify|show|end|up|quit|bye|exit)[ \t]*(?:\n|$)/gm,
       '',
     );
 }

@@ -136,7 +136,10 @@
           {/each}
         </fieldset>
       {:else if isDrill}
-        <p>This is a drill: the host is really switched off and on, but only if its devices answer first.</p>
+        <p>
+          <b>This drill is real:</b> the host is switched off and on, if its devices answer first. To spare what runs there,
+          put it in standby before.
+        </p>
       {:else}
         <fieldset>
           <legend>And then?</legend>

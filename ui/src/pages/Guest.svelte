@@ -70,7 +70,7 @@
           label="Memory"
           bind:value={form.memory}
           placeholder={memory(found.value?.memory_mib)}
-          about="Such as 512M or 4G. It changes at once, up to the maximum."
+          about="Such as 512M or 4G. It changes at once. Above the maximum, raise that too."
         />
         <Input label="Maximum memory" bind:value={form.most} placeholder={memory(found.value?.max_memory_mib)} />
         <Input label="CPUs" bind:value={form.cpus} placeholder={String(found.value?.cpus)} about="A whole number." />
