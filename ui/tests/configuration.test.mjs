@@ -171,10 +171,11 @@ test('the text editor completes, and tells mistakes as the shell does', async ()
 
 test("the book's old names are translated", async () => {
   await page.goto(`${url}/config/text`);
-  await text.fill(`${await text.inputValue()}primitive clvm ocf:lvm2:clvmd meta target-role=Stopped`);
-  await says(page, 'is not installed');
+  await text.fill(`${await text.inputValue()}primitive dlm ocf:pacemaker:controld\nprimitive clvm ocf:lvm2:clvmd`);
+  await says(page, 'ocf:lvm2:clvmd is not installed');
   await field(page, 'Translate old names to those of today').check();
-  await page.getByText('is not installed').waitFor({ state: 'detached' });
+  await page.getByText('ocf:lvm2:clvmd is not installed').waitFor({ state: 'detached' });
+  await says(page, 'Add dlm, clvm');
   await button(page, 'Discard').click();
 });
 

@@ -5,6 +5,7 @@
   import type { SiteOutput } from '../model/types';
   import Diff from '../parts/Diff.svelte';
   import Waiting from '../parts/Waiting.svelte';
+  import EXAMPLE from './site-example.toml?raw';
   import Input from './Input.svelte';
 
   /** The site file: edit, plan, apply. `ended` is called when an apply has. */
@@ -93,8 +94,7 @@
         spellcheck="false"></textarea>
       <details class="help">
         <summary>Sections to copy</summary>
-        <pre
-          class="text">{`[bond.bond0]\nports = ["eth0", "eth3"]\n\n[bridge.br0]\nports = "bond0"\naddress = "10.0.0.{n}/24"\n\n[iscsi.san]\nportals = ["10.0.2.1", "10.0.3.1"]\n\n[lun.vms]\nnumber = 1\n\n[pool.san]\ntype = "lvm"\nlun = "vms"\n\n[pool.images]\ntype = "directory"\npath = "/srv/images"\nnfs = "10.0.0.13:/export"`}</pre>
+        <pre class="text">{EXAMPLE}</pre>
       </details>
       <div class="buttons">
         <button disabled={plan.isWaiting || isRunning} onclick={() => (planned = { ...wish, at: Date.now() })}>

@@ -171,7 +171,8 @@ pub(crate) async fn plan(
 }
 
 /// Begins to apply a site file, if its plan is still the one that was `seen`. That goes on without the console.
-#[utoipa::path(post, path = "/api/v1/site/apply", operation_id = "apply_site", request_body = SiteWish, responses((status = 200, body = SiteOutput), (status = 409, body = Refused)))]
+#[utoipa::path(post, path = "/api/v1/site/apply", operation_id = "apply_site", request_body = SiteWish,
+    responses((status = 200, body = SiteOutput), (status = 409, body = Refused)))]
 pub(crate) async fn apply(
     State(console): State<Arc<Console>>,
     user: User,
