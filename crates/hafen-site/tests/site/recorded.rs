@@ -1,6 +1,62 @@
-//! What the tools of Debian 12 printed on the hosts of the scenario `site-storage`.
+//! What the tools of Debian 12 printed on the hosts of the scenarios `site-storage` and `site-network`.
 
-use hafen_site::facts::node;
+use hafen_site::facts::{Manager, links, node};
+use hafen_site::{Facts, Site};
+
+use crate::{hosts, plan};
+
+/// Both hosts with their bonds, VLAN and bridges, while the cable of eth0 was out. ifupdown manages host1, and systemd-networkd host2.
+fn bonded() -> [Facts; 2] {
+    let host = |at: usize, manager, [files, addresses, routes]: [&str; 3]| {
+        let files = files.split("==> ").filter_map(|part| part.split_once('\n'));
+        Facts {
+            files: files.map(|(path, text)| (path.to_owned(), text.to_owned())).collect(),
+            links: links(addresses, &[routes.to_owned(), String::new()]),
+            ..hosts(manager, &[]).remove(at)
+        }
+    };
+    [
+        host(
+            0,
+            Manager::Ifupdown,
+            [
+                include_str!("recorded/host1-files"),
+                include_str!("recorded/host1-address.json"),
+                include_str!("recorded/host1-route.json"),
+            ],
+        ),
+        host(
+            1,
+            Manager::Networkd,
+            [
+                include_str!("recorded/host2-files"),
+                include_str!("recorded/host2-address.json"),
+                include_str!("recorded/host2-route.json"),
+            ],
+        ),
+    ]
+}
+
+#[test]
+fn the_pulled_cable_of_a_bond_is_named() {
+    let site = Site::read(include_str!("recorded/site.toml").as_bytes()).expect("a site");
+    for facts in bonded() {
+        let told: Vec<String> =
+            hafen_site::troubles(&site, &facts).into_iter().map(|(what, _)| what).collect();
+        assert_eq!(told, [format!("on {}, eth0, a port of bond0, has no link", facts.host)]);
+    }
+}
+
+#[test]
+fn applied_hosts_need_nothing_and_a_change_restarts_only_what_it_touches() {
+    let text = include_str!("recorded/site.toml");
+    let planned = |text: &str| plan(&Site::read(text.as_bytes()).expect("a site"), &bonded());
+    let same = planned(text);
+    assert!(same.works.is_empty() && !same.findings.has_errors(), "{same:?}");
+    let changed = planned(&text.replace("mtu = 9000", "mtu = 4000"));
+    let restarts: Vec<_> = changed.works.iter().map(|(.., work)| work.restarts.join(" ")).collect();
+    assert_eq!(restarts, ["eth4 eth5 bond1"; 2]);
+}
 
 #[test]
 fn a_node_record_is_read() {
