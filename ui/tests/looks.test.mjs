@@ -77,7 +77,7 @@ state('history', () => visit('/history', 'Undo…'));
 for (const [name, path, text] of [
   ['resources', '/config/resources', 'ocf:hafen:qemu'],
   ['form', '/config/edit/vm1', 'Order and place'],
-  ['rule', '/config/new/rule?about=vm1', 'is stopped rather than'],
+  ['rule', '/config/new/rule?about=vm1', 'does not run there'],
   ['options', '/config/cluster', 'Defaults of operations'],
   ['text', '/config/text', 'offers words'],
   ['new-machine', '/machines/new', 'Give it a name'],

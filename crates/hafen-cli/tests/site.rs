@@ -163,9 +163,9 @@ fn a_bridge_is_planned_rolled_back_and_applied() {
 #[test]
 fn full_a_network_that_carries_nothing_is_taken_back_by_the_timer() {
     let Some(stand) = Stand::new() else { return };
-    // The addresses of two networks change places.
+    // The addresses of two networks change places. host1 still answers, since Linux does so on any card; the gateway does not.
     let swapped = "sed 's/card.eth0/card.other/; s/card.lan0/card.eth0/; s/card.other/card.lan0/' site.toml | hafen site apply - --yes";
-    stand.says("host1", swapped, 75, &["host2 has its old network again: after 60 s with the new network, host1 does not answer on link 0"]);
+    stand.says("host1", swapped, 75, &["host2 has its old network again: after 60 s with the new network, the gateway 10.77.9.1 does not answer"]);
     stand.run("host1", "hafen site check", 0);
     stand.nobody_was_fenced();
 }
