@@ -156,6 +156,8 @@ pub struct Replica {
     pub alarms: Vec<Alarm>,
     /// What may run on several hosts at once, and is looked at again.
     possible_doubles: BTreeMap<String, alarms::PossibleDouble>,
+    /// The resources on each host for which a result was due when the view began.
+    untold: BTreeSet<(HostId, String)>,
     /// The sequence of the current ring.
     ring: u64,
     /// The hosts in it.
@@ -188,6 +190,7 @@ impl Replica {
             seasoned: false,
             alarms: Vec::new(),
             possible_doubles: BTreeMap::new(),
+            untold: BTreeSet::new(),
             ring: 0,
             in_ring: BTreeSet::new(),
         }

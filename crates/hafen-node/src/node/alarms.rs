@@ -22,8 +22,8 @@ impl Node {
     }
 
     /// Looks at a resource of which a result has come, at that time in seconds since the Unix epoch.
-    pub(super) fn look_for_double(&mut self, resource: &str, at: u64) {
-        if let Some(alarm) = self.replica.find_double(resource, Some(at)) {
+    pub(super) fn look_for_double(&mut self, host: HostId, resource: &str, at: u64) {
+        if let Some(alarm) = self.replica.find_double_after_result(host, resource, at) {
             self.tell_alarm(&alarm, "a probe or a monitor found it");
         }
     }
@@ -36,6 +36,11 @@ impl Node {
             .possible_doubles()
             .map(|(host, resource, can)| (host, resource.to_owned(), can))
             .collect();
+        // A host that has answered may be asked again for a later doubt.
+        let is_open = |asked: &(HostId, String)| {
+            possible_doubles.iter().any(|(host, resource, _)| (host, resource) == (&asked.0, &asked.1))
+        };
+        self.planner.doubles_asked.retain(is_open);
         for (host, resource, _) in possible_doubles.iter().filter(|(.., can)| *can) {
             let doubt = (*host, resource.clone());
             if self.planner.doubles_asked.contains(&doubt) {

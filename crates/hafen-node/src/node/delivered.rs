@@ -228,7 +228,7 @@ impl Node {
             self.local.mark_dirty();
             self.note_late_arrival(result);
         }
-        self.look_for_double(&order.resource, result.ended_wall_ms / 1000);
+        self.look_for_double(from.host, &order.resource, result.ended_wall_ms / 1000);
         let event = self.log_result(result, &uname);
         let matched = self.planner.operation_ended(result);
         if matched == Matched::AsPlanned || consequence.changed {

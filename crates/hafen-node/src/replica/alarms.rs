@@ -52,6 +52,7 @@ impl Replica {
     /// looked at since is only a doubt, where a probe can end it.
     pub fn find_doubles(&mut self) -> Vec<Alarm> {
         self.possible_doubles.clear();
+        self.untold = self.operations_under_way();
         let present = self.hosts.values().filter(|record| speaks_for_itself(record));
         let mut seen = BTreeSet::new();
         let mut twice = BTreeSet::new();
@@ -61,23 +62,56 @@ impl Replica {
             }
         }
         let probes = self.probes_always();
-        let mut found = Vec::new();
-        for resource in twice {
-            let since = self.running_on(&resource);
-            let is_told = self.alarms.iter().any(|alarm| alarm.resource == resource && alarm.until.is_none());
-            if !probes || is_told || since.keys().any(|host| self.has_failed(*host, &resource)) {
-                found.extend(self.find_double(&resource, None));
-            } else if since.len() > 1 && self.runs_once(&resource) {
-                let unasked = since.keys().copied().collect();
-                self.possible_doubles.insert(resource, PossibleDouble { since, unasked });
-            }
+        twice.into_iter().filter_map(|resource| self.doubt_double(resource, probes, None)).collect()
+    }
+
+    /// Takes what hosts remember of a resource for a doubt, where `probes` can end it. Else it is an alarm at once.
+    fn doubt_double(&mut self, resource: String, probes: bool, at: Option<u64>) -> Option<Alarm> {
+        let since = self.running_on(&resource);
+        let is_told = self.alarms.iter().any(|alarm| alarm.resource == resource && alarm.until.is_none());
+        if !probes || is_told || since.keys().any(|host| self.has_failed(*host, &resource)) {
+            return self.find_double(&resource, at);
+        }
+        if since.len() > 1 && self.runs_once(&resource) {
+            let unasked = since.keys().copied().collect();
+            self.possible_doubles.insert(resource, PossibleDouble { since, unasked });
+        }
+        None
+    }
+
+    /// The resources on each host for which an operation has no result yet.
+    fn operations_under_way(&self) -> BTreeSet<(HostId, String)> {
+        let mut found = BTreeSet::new();
+        for (&host, record) in self.hosts.iter().filter(|(_, record)| speaks_for_itself(record)) {
+            let busy = record.status.resources.iter().filter(|(_, history)| !history.pending.is_empty());
+            found.extend(busy.map(|(resource, _)| (host, resource.clone())));
         }
         found
     }
 
+    /// Looks at a resource after a host has told a result. One that was due when the view began may have waited for the host's
+    /// daemon, and counts as memory.
+    pub fn find_double_after_result(&mut self, host: HostId, resource: &str, at: u64) -> Option<Alarm> {
+        if self.untold.is_empty() || !self.untold.remove(&(host, resource.to_owned())) {
+            return self.find_double(resource, Some(at));
+        }
+        let running = self.running_on(resource);
+        match (self.possible_doubles.get_mut(resource), running.get(&host)) {
+            (Some(doubt), Some(&since)) if !doubt.since.contains_key(&host) => {
+                doubt.since.insert(host, since);
+                doubt.unasked.insert(host);
+                None
+            }
+            (None, Some(_)) if running.len() > 1 => {
+                self.doubt_double(resource.to_owned(), self.probes_always(), Some(at))
+            }
+            _ => self.find_double(resource, Some(at)),
+        }
+    }
+
     /// Looks at one resource, after something became known of it at that time, in seconds since the Unix epoch. Gives the alarm
     /// if it is new.
-    pub fn find_double(&mut self, resource: &str, at: Option<u64>) -> Option<Alarm> {
+    fn find_double(&mut self, resource: &str, at: Option<u64>) -> Option<Alarm> {
         if self.possible_doubles.get(resource).is_some_and(|doubt| !doubt.unasked.is_empty()) {
             return None;
         }

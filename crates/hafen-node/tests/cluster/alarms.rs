@@ -117,6 +117,38 @@ fn what_ended_while_its_daemon_was_away_did_not_run_twice_and_nothing_is_stopped
     }
 }
 
+/// The same where the daemon missed the end of the start, and tells it when it is back.
+#[test]
+fn a_start_that_is_told_late_is_looked_at_before_it_raises_an_alarm() {
+    let machines = MACHINES.replace(r#"value="true""#, r#"value="false""#);
+    for ended in [true, false] {
+        let mut world = World::new(3, &machines);
+        let starter = |world: &World| {
+            let start = world.ran.iter().find(|(_, task, resource)| task == "start" && resource == "vm2");
+            start.map(|(host, ..)| *host)
+        };
+        world.agents.takes_ms = Some(1_000);
+        world.until("a start is under way", |world| starter(world).is_some());
+        let first = starter(&world).expect("a host");
+        world.kill_daemon(HostId(first));
+        world.until("the start ends", |world| running_on(world, "vm2") == [first]);
+        if ended {
+            world.dies(first, "vm2");
+        }
+        let other = |world: &World| running_on(world, "vm2").into_iter().find(|&host| host != first);
+        world.until("another host runs it", |world| other(world).is_some());
+        let second = other(&world).expect("it runs");
+        world.pass(5_000);
+        world.start_daemon(HostId(first));
+        world.until("three", |world| all_synchronised(world, &[1, 2, 3]));
+        world.pass(20_000);
+        let told = world.status(second).alarms;
+        let alarmed = told.iter().any(|alarm| alarm.resource == "vm2");
+        assert_eq!(alarmed, !ended, "{told:?}\n{}", world.story());
+        assert_eq!(running_on(&world, "vm2").len(), 1, "{}", world.story());
+    }
+}
+
 #[test]
 fn a_failed_fencing_is_no_trouble_any_more_when_the_host_is_back() {
     let mut world = World::new(3, MACHINES);

@@ -9,7 +9,7 @@ use hafen_node::api::{Identity, Input, Output, Settings, StorageError};
 use hafen_node::node::Node;
 use hafen_node::testing::SimulatedDisk;
 use hafen_protocol::client::{Event, Reply, Request, StatusReport};
-use hafen_protocol::message::{Execute, FenceResult, FenceTry, ProofLevel};
+use hafen_protocol::message::{Execute, FenceResult, FenceTry, OperationResult, ProofLevel};
 use hafen_protocol::sequencer::{self, Sequencer};
 use hafen_protocol::{Delivery, HostId, Incarnation, Machine, MemberId, Now, Transmission};
 
@@ -32,6 +32,8 @@ struct Host {
     active: BTreeSet<String>,
     promoted: BTreeSet<String>,
     sequence: u64,
+    /// Results that its executor keeps for the next daemon.
+    kept: Vec<OperationResult>,
     full: bool,
     /// What reaches its daemon while that one is stopped.
     hung: Option<VecDeque<Input>>,
@@ -184,6 +186,7 @@ impl World {
             active: BTreeSet::new(),
             promoted: BTreeSet::new(),
             sequence: 0,
+            kept: Vec::new(),
             full: false,
             hung: None,
         };
@@ -219,10 +222,9 @@ impl World {
         let node = Node::new(identity, settings, &files, state.remembered.as_deref(), now).expect("a node");
         state.node = Some(node);
         state.hung = None;
-        let member = state.member;
+        let (member, results) = (state.member, std::mem::take(&mut state.kept));
         self.tell_hosts(host);
-        let connected =
-            Input::ExecutorConnected { accepted: Vec::new(), results: Vec::new(), recovered: false };
+        let connected = Input::ExecutorConnected { accepted: Vec::new(), results, recovered: false };
         self.input(host, connected);
         self.sequencer(sequencer::Input::ProcessJoin(member));
     }
@@ -231,6 +233,7 @@ impl World {
     pub(crate) fn power_off(&mut self, host: HostId) {
         let state = self.hosts.get_mut(&host).expect("a host");
         state.node = None;
+        state.kept.clear();
         state.active.clear();
         state.promoted.clear();
         self.agents.power_off(host);

@@ -157,6 +157,9 @@ impl World {
             sequence: state.sequence,
             order,
         };
+        if state.node.is_none() {
+            return state.kept.push(result);
+        }
         self.input(host, Input::OperationEnded(Box::new(result)));
     }
 }
