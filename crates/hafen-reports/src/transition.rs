@@ -25,10 +25,19 @@ pub(crate) fn transition_summary(cluster: &Cluster<'_>, format: Format) -> Strin
     }
 }
 
+/// A guest is named with its machine, whose stop is its fencing.
+fn node_name(cluster: &Cluster<'_>, change: &NodeChange) -> String {
+    let name = &cluster.node(change.node).uname;
+    match cluster.machine_of(change.node) {
+        Some(machine) => format!("{name} (resource: {})", cluster.rsc(machine).id),
+        None => name.clone(),
+    }
+}
+
 fn summary_text(cluster: &Cluster<'_>, nodes: &[NodeChange], changes: &[Change]) -> String {
     let mut text = String::from("Transition Summary:\n");
     for change in nodes {
-        let name = &cluster.node(change.node).uname;
+        let name = node_name(cluster, change);
         let _ = match &change.reason {
             Some(reason) => writeln!(text, "  * {} {name} '{reason}'", change.task),
             None => writeln!(text, "  * {} {name}", change.task),
@@ -91,7 +100,7 @@ fn summary_xml(cluster: &Cluster<'_>, nodes: &[NodeChange], changes: &[Change]) 
     for change in nodes {
         xml.open("node_action");
         xml.attribute("task", &change.task);
-        xml.attribute("node", &cluster.node(change.node).uname);
+        xml.attribute("node", &node_name(cluster, change));
         if let Some(reason) = &change.reason {
             xml.attribute("reason", reason);
         }

@@ -332,6 +332,7 @@ fn in_words(entry: &Entry) -> &'static str {
         Reason::Orphan => "it is no longer configured",
         Reason::Stopped => "it is configured to be stopped",
         Reason::NodeClosed | Reason::NodeFull | Reason::InstanceLimit => "no further instance may run there",
+        Reason::RemoteNode => "it is bound to a remote or guest node, or cannot run on one",
         Reason::NodeScore
         | Reason::Stickiness
         | Reason::Unmanaged

@@ -88,6 +88,8 @@ pub enum Reason {
     PromotionScore,
     /// A promotable clone weighs its instances: the node stands for the one that is placed there.
     PromotionOrder,
+    /// It is bound to a node without a cluster stack, or cannot run on one.
+    RemoteNode,
 }
 
 /// One change of a score.
@@ -186,6 +188,7 @@ pub(crate) enum Cause {
     InstanceLimit,
     PromotionScore,
     PromotionOrder,
+    RemoteNode,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -369,6 +372,7 @@ impl Cluster<'_> {
             Cause::InstanceLimit => ("clone-max", Reason::InstanceLimit),
             Cause::PromotionScore => ("", Reason::PromotionScore),
             Cause::PromotionOrder => ("", Reason::PromotionOrder),
+            Cause::RemoteNode => ("", Reason::RemoteNode),
         };
         (source.to_owned(), None, reason)
     }

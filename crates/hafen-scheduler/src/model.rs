@@ -13,8 +13,8 @@ use crate::actions::{Action, Settings};
 use crate::build::Seen;
 use crate::date::Seconds;
 use crate::input::failures::FailuresByName;
+use crate::input::left_alone::{LeftAlone, RemoteHistory};
 use crate::input::nvpairs::Values;
-use crate::input::remote::{LeftAlone, RemoteHistory};
 use crate::input::rules::NextChange;
 use crate::ledger::Journal;
 use crate::order::{Order, Worklist};
@@ -97,8 +97,13 @@ pub struct Node {
     pub remote: bool,
     /// Likewise, and it is inside of a machine or container that the cluster runs.
     pub guest: bool,
-    /// The resource that connects to it, which has its name, is known.
-    pub(crate) has_connection: bool,
+    /// That container is a bundle's.
+    pub(crate) bundled: bool,
+    /// Nothing that was read so far has made it a node.
+    pub latent: bool,
+    /// It has no cluster stack, and this run decides nothing for such nodes.
+    pub(crate) left_alone: bool,
+    pub(crate) link: Remote,
     pub online: bool,
     pub standby: bool,
     pub standby_on_fail: bool,
@@ -126,11 +131,28 @@ pub struct Node {
     pub(crate) assigned: Vec<ResourceId>,
 }
 
+/// What is known of a node without a cluster stack.
+#[derive(Clone, Copy, Debug, Default)]
+#[allow(clippy::struct_excessive_bools, reason = "independent facts of a node's state")]
+pub(crate) struct Remote {
+    /// The resource that connects to it, which has its name.
+    pub(crate) connection: Option<ResourceId>,
+    /// It has to be switched off before it counts as empty.
+    pub(crate) needs_reset: bool,
+    /// It was fenced, and has not been connected since.
+    pub(crate) was_fenced: bool,
+    /// Something failed inside of it, for which its bundle's container restarts.
+    pub(crate) restarts: bool,
+    /// It was told that it is in maintenance.
+    pub(crate) knows_maintenance: bool,
+    pub(crate) is_not_probed: bool,
+}
+
 impl Node {
     /// Whether resources may run here at all (`standby`, shutting down, lost and similar say no).
     pub(crate) fn available(&self) -> bool {
         let ready = self.online && !self.shutdown && !self.unclean;
-        ready && !self.standby && !self.maintenance && !self.pending && !self.remote
+        ready && !self.standby && !self.maintenance && !self.pending && !self.left_alone
     }
 }
 
@@ -158,6 +180,27 @@ pub enum Variant {
     Primitive,
     Group,
     Clone,
+    Bundle,
+}
+
+/// One container of a bundle, with what belongs to it.
+#[derive(Clone, Debug)]
+pub struct Replica {
+    pub container: ResourceId,
+    pub ip: Option<ResourceId>,
+    /// The connection to the node inside.
+    pub connection: Option<ResourceId>,
+    /// The instance that runs inside.
+    pub inside: Option<ResourceId>,
+    pub(crate) node: Option<NodeIndex>,
+    pub address: Option<String>,
+}
+
+impl Replica {
+    /// Its parts, in the order in which they are listed.
+    pub fn parts(&self) -> impl Iterator<Item = ResourceId> + use<> {
+        [self.ip, self.inside, Some(self.container), self.connection].into_iter().flatten()
+    }
 }
 
 /// What to do with a resource that is active in several places.
@@ -188,6 +231,8 @@ pub struct CloneOptions {
     pub(crate) interleave: bool,
     /// How many instances are (to be) promoted.
     pub(crate) promoted_count: i32,
+    /// Its instances are placed, and their roles are being chosen or were.
+    pub(crate) chooses_roles: bool,
 }
 
 /// What an action waits for before it may run.
@@ -200,7 +245,7 @@ pub(crate) enum Requires {
     Unfencing,
 }
 
-/// A resource: a primitive, group or clone, or an instance of one.
+/// A resource: a primitive, group, clone or bundle, or a part of one.
 #[derive(Clone, Debug)]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts of a resource's state")]
 pub struct Resource<'a> {
@@ -210,7 +255,17 @@ pub struct Resource<'a> {
     pub variant: Variant,
     pub element: Element<'a>,
     pub(crate) template: Option<Element<'a>>,
+    /// The group or clone that it is a part of.
     pub parent: Option<ResourceId>,
+    /// The bundle that has it among its children.
+    pub bundle: Option<ResourceId>,
+    pub replicas: Vec<Replica>,
+    /// The parameters of a primitive that has no element of its own: `element` only implies it.
+    pub(crate) implied: Option<Values>,
+    /// The node without a cluster stack that it connects to.
+    pub(crate) connects: Option<NodeIndex>,
+    /// After a failure it connects again only when `reconnect_interval` has passed.
+    pub(crate) reconnects_later: bool,
     pub children: Vec<ResourceId>,
     /// What it runs inside of (the meta attribute `container`).
     pub(crate) container: Option<ResourceId>,
@@ -227,7 +282,7 @@ pub struct Resource<'a> {
     pub unique: bool,
     pub(crate) notify: bool,
     pub managed: bool,
-    /// Nothing is done about it, because of nodes that are not managed yet (`input/remote.rs`).
+    /// Nothing is done about it, because of nodes that are not managed yet (`input/left_alone.rs`).
     pub(crate) left_alone: bool,
     /// The machine that the node is to which this connects.
     pub guest_of: Option<String>,
@@ -284,10 +339,20 @@ pub struct Resource<'a> {
     pub(crate) lock_time: i64,
 }
 
+impl Resource<'_> {
+    /// Whether its agent is the one that connects to nodes without a cluster stack.
+    #[must_use]
+    pub fn is_connection(&self) -> bool {
+        self.type_ == "remote" && self.class == "ocf" && self.provider.as_deref() == Some("pacemaker")
+    }
+}
+
 /// A configured operation of a resource.
 #[derive(Clone, Debug)]
 pub struct Operation<'a> {
-    pub(crate) element: Element<'a>,
+    /// An implied resource's operations have none.
+    pub(crate) element: Option<Element<'a>>,
+    pub(crate) implied_timeout: Option<String>,
     pub name: String,
     pub interval_ms: u64,
     pub(crate) enabled: bool,
@@ -362,6 +427,10 @@ pub struct Cluster<'a> {
     pub properties: Properties,
     pub nodes: Vec<Node>,
     pub resources: Vec<Resource<'a>>,
+    /// There are nodes without a cluster stack, and this run decides for them.
+    pub(crate) decides_remote: bool,
+    /// This run leaves alone what has to do with such nodes, and all bundles.
+    pub(crate) leaves_alone: bool,
     pub(crate) remote_history: RemoteHistory,
     /// The outermost resources that are left alone, and why.
     pub(crate) left_alone: Vec<(ResourceId, LeftAlone)>,
@@ -448,13 +517,19 @@ impl<'a> Cluster<'a> {
             .map(|at| NodeIndex(u32::try_from(at).unwrap_or(u32::MAX)))
     }
 
-    /// The outermost resource that contains this one.
+    /// The outermost group or clone that contains this resource, or else itself.
     pub fn top_of(&self, resource: ResourceId) -> ResourceId {
         let mut at = resource;
         while let Some(parent) = self.rsc(at).parent {
             at = parent;
         }
         at
+    }
+
+    /// The same, or the bundle around that.
+    pub fn outermost(&self, resource: ResourceId) -> ResourceId {
+        let top = self.top_of(resource);
+        self.rsc(top).bundle.unwrap_or(top)
     }
 
     /// The clone that a resource is, or is an instance of.

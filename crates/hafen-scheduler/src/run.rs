@@ -7,7 +7,7 @@ use hafen_cib::Cib;
 
 use crate::build::{Seen, await_own_probes_alone, break_cycles, leave_out_what_waits_in_vain};
 use crate::date::Seconds;
-use crate::input::{properties, remote::RemoteHistory, rules::NextChange};
+use crate::input::{left_alone::RemoteHistory, properties, rules::NextChange};
 use crate::ledger::Journal;
 use crate::model::{Cluster, Requires};
 use crate::order::Worklist;
@@ -25,6 +25,8 @@ pub struct Options {
     pub utilization: bool,
     /// The CIB was passed around, and its secrets may be blotted out: do not take that for a change.
     pub sanitized: bool,
+    /// Decide for remote nodes, guest nodes and bundles as Pacemaker does. A cluster cannot carry that out, and leaves them alone.
+    pub remote_nodes: bool,
 }
 
 /// A plan, and what was noted on the way to it.
@@ -92,6 +94,8 @@ pub(crate) fn unpack(cib: &Cib, now: Seconds, options: Options) -> Cluster<'_> {
         properties,
         nodes: Vec::new(),
         resources: Vec::new(),
+        decides_remote: options.remote_nodes,
+        leaves_alone: !options.remote_nodes,
         remote_history: RemoteHistory::default(),
         left_alone: Vec::new(),
         top: Vec::new(),
@@ -134,8 +138,8 @@ pub(crate) fn unpack(cib: &Cib, now: Seconds, options: Options) -> Cluster<'_> {
     cluster.unpack_node_states();
     cluster.properties.stop_all |= cluster.shuts_down();
     cluster.fence_without_quorum();
-    cluster.unpack_failures();
     cluster.unpack_history();
+    cluster.unpack_health();
     cluster
 }
 
@@ -145,23 +149,27 @@ impl Cluster<'_> {
         self.add_health();
         self.unpack_constraints();
         self.leave_remote_nodes_alone();
-        self.add_group_colocations();
         self.order_anti_colocated();
         self.apply_tickets();
         // A failure count that a changed definition clears counts this once.
         self.apply_criteria();
+        self.add_internal_colocations();
         self.create_internal_orders();
-        self.check_history();
+        self.check_history(false);
         self.assign_all();
+        self.check_history(true);
         self.create_probes();
         self.clear_failures_of_orphans();
         self.create_actions();
+        self.order_around_connections();
         self.create_fencing_and_shutdowns();
         self.order_migrations();
         self.resolve_orders();
         self.order_probes_before_restarts();
         self.order_probes_before_thens();
         self.update_all_actions();
+        self.drop_orders_into_own_guest();
         self.create_notifications();
+        self.create_maintenance_update();
     }
 }

@@ -105,6 +105,13 @@ impl Cluster<'_> {
             if self.rsc(*top).variant == Variant::Clone {
                 instances.sort_by_key(|instance| self.rsc(*instance).instance);
             }
+            if self.rsc(*top).variant == Variant::Bundle {
+                let parts = self.rsc(*top).replicas.iter();
+                instances = parts
+                    .flat_map(|its| [its.ip, Some(its.container), its.connection, its.inside])
+                    .flatten()
+                    .collect();
+            }
             let parts = if instances.is_empty() { vec![*top] } else { instances };
             for member in parts.into_iter().flat_map(|part| self.family_in_order(part)) {
                 if self.rsc(member).variant == Variant::Primitive {

@@ -4,7 +4,7 @@ use hafen_cib::Cib;
 
 use crate::date::Seconds;
 use crate::hash_order::hash_order;
-use crate::model::{ResourceId, Role, Variant};
+use crate::model::{Replica, ResourceId, Role, Variant};
 use crate::run::{self, Options};
 
 /// A resource as it is configured, with its instances.
@@ -53,7 +53,19 @@ pub struct Whereabouts {
 pub fn whereabouts(cib: &Cib, now: u64) -> Vec<Whereabouts> {
     let now: Seconds = i64::try_from(now).unwrap_or(i64::MAX);
     let cluster = run::unpack(cib, now, Options::default());
-    let order: Vec<ResourceId> = cluster.top.iter().flat_map(|&top| cluster.family(top)).collect();
+    // A bundle is told like a clone that has all the parts of its replicas.
+    let children = |id: ResourceId| -> Vec<ResourceId> {
+        let resource = cluster.rsc(id);
+        match resource.variant {
+            Variant::Bundle => resource.replicas.iter().flat_map(Replica::parts).collect(),
+            _ => resource.children.clone(),
+        }
+    };
+    let family = |top: ResourceId| match cluster.rsc(top).variant {
+        Variant::Bundle => [vec![top], children(top)].concat(),
+        _ => cluster.family(top),
+    };
+    let order: Vec<ResourceId> = cluster.top.iter().flat_map(|&top| family(top)).collect();
     let position = |wanted: ResourceId| order.iter().position(|&id| id == wanted);
     let of = |&id: &ResourceId| {
         let resource = cluster.rsc(id);
@@ -72,10 +84,10 @@ pub fn whereabouts(cib: &Cib, now: u64) -> Vec<Whereabouts> {
                 let order = hash_order(nodes.iter().map(|node| node.id.as_str()));
                 order.into_iter().filter_map(|at| nodes.get(at)).map(|node| node.uname.clone()).collect()
             },
-            parent: resource.parent.and_then(position),
-            children: resource.children.iter().filter_map(|&child| position(child)).collect(),
+            parent: cluster.bundle_of(id).or(resource.parent).and_then(position),
+            children: children(id).into_iter().filter_map(position).collect(),
             is_primitive: resource.variant == Variant::Primitive,
-            is_clone: resource.variant == Variant::Clone,
+            is_clone: resource.clone.is_some(),
             hosts: resource.running_on.iter().map(|&node| cluster.node(node).uname.clone()).collect(),
             promoted: resource.role == Role::Promoted,
             is_group: resource.variant == Variant::Group,

@@ -88,6 +88,7 @@ fn profile(arguments: &Arguments, folder: &str, shell: &mut dyn Shell, out: &mut
 fn options(arguments: &Arguments) -> Options {
     Options {
         sanitized: true,
+        remote_nodes: true,
         scores: arguments.show_scores,
         utilization: arguments.show_utilization,
         ..Options::default()
@@ -271,10 +272,6 @@ impl Flow<'_> {
         }
         let plan = run.plan();
         let cluster = run.cluster();
-        for line in cluster.left_alone_lines() {
-            // In the form of Pacemaker's own log lines, which scripts know how to skip.
-            self.shell.complain(&format!("(crm_simulate) \twarning: {line}"));
-        }
         self.say_scores(cluster);
         if self.arguments.verbose > 0 {
             for warning in &plan.warnings {

@@ -56,9 +56,6 @@ impl Teller<'_, '_> {
     }
 
     pub(super) fn show_clone(&self, out: &mut Listing, depth: usize, clone: ResourceId, how: How<'_>) {
-        if self.cluster.is_bundle(clone) {
-            return self.show_bundle(out, depth, clone, how);
-        }
         self.show_clone_title(out, depth, clone, how);
         let known = self.cluster.rsc(clone);
         let mut promoted: Vec<NodeIndex> = Vec::new();

@@ -255,7 +255,7 @@ impl<'a> Inquiry<'a> {
     pub fn agent_call(&self, id: &str, task: &str) -> Option<AgentCall> {
         let cluster = self.run.cluster();
         let mut resource = self.resource(id)?;
-        if cluster.rsc(resource).variant == Variant::Clone {
+        if cluster.rsc(resource).clone.is_some() {
             resource = *cluster.rsc(resource).children.first()?;
         }
         let known = cluster.rsc(resource);

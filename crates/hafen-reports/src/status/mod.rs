@@ -227,6 +227,7 @@ impl<'a> Teller<'_, 'a> {
             Variant::Primitive => self.show_primitive(out, depth, resource, how),
             Variant::Group => self.show_group(out, depth, resource, how),
             Variant::Clone => self.show_clone(out, depth, resource, how),
+            Variant::Bundle => self.show_bundle(out, depth, resource, how),
         }
     }
 

@@ -16,7 +16,8 @@ pub(super) enum Health {
 impl Teller<'_, '_> {
     /// Nodes in the order in which they are listed.
     pub(super) fn listed_nodes(&self) -> Vec<NodeIndex> {
-        let mut nodes: Vec<NodeIndex> = self.cluster.node_indices().collect();
+        let mut nodes: Vec<NodeIndex> =
+            self.cluster.node_indices().filter(|node| !self.cluster.node(*node).latent).collect();
         nodes.sort_by(|left, right| {
             by_name(&self.cluster.node(*left).uname, &self.cluster.node(*right).uname)
         });

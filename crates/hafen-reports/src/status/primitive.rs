@@ -18,8 +18,7 @@ impl Teller<'_, '_> {
     /// Whether a resource is the connection to a node inside of a machine or container: who looks at those sees it, too.
     fn is_implied_connection(&self, resource: ResourceId) -> bool {
         let known = self.cluster.rsc(resource);
-        known.guest_of.is_some()
-            || known.type_ == "remote" && known.parent.is_some_and(|parent| self.cluster.is_bundle(parent))
+        known.guest_of.is_some() || known.is_connection() && known.bundle.is_some()
     }
 
     pub(super) fn look(&self, resource: ResourceId) -> &'static str {

@@ -73,7 +73,7 @@ impl Teller<'_, '_> {
         };
         xml.attribute("type", kind);
         if let Some(machine) = self.cluster.machine_of(index) {
-            xml.attribute("id_as_resource", machine);
+            xml.attribute("id_as_resource", &self.cluster.rsc(machine).id);
         }
         if let Some(how) = running {
             for resource in node.running.iter().filter(|resource| how.only.resource(**resource)) {
@@ -87,7 +87,7 @@ impl Teller<'_, '_> {
         match self.cluster.rsc(resource).variant {
             Variant::Primitive => self.primitive_xml(xml, resource, how),
             Variant::Group => self.group_xml(xml, resource, how),
-            Variant::Clone if self.cluster.is_bundle(resource) => self.bundle_xml(xml, resource, how),
+            Variant::Bundle => self.bundle_xml(xml, resource, how),
             Variant::Clone => self.clone_xml(xml, resource, how),
         }
     }

@@ -48,7 +48,7 @@ impl<'a> Cluster<'a> {
             }
             None => Arc::clone(&shared.nothing),
         };
-        let node = match known.node.filter(|_| !known.pseudo) {
+        let node = match known.node.filter(|_| known.is_on_node()) {
             Some(node) => {
                 let values = shared.node_attributes.entry(node);
                 Arc::clone(values.or_insert_with(|| Arc::new(self.node_attributes(node))))
@@ -61,6 +61,7 @@ impl<'a> Cluster<'a> {
             .iter()
             .map(|(name, value)| (format!("CRM_meta_{name}"), value.clone()))
             .chain(notify.map(|(name, value)| (format!("CRM_meta_notify_{name}"), value.clone())))
+            .chain(self.host_attributes(action))
             .filter(|(name, _)| !node.contains_key(name))
             .collect();
         Attributes::new(kind, node, own)
@@ -85,15 +86,44 @@ impl<'a> Cluster<'a> {
         if let Some(container) = self.rsc(resource).container {
             attributes.insert("CRM_meta_container".into(), self.rsc(container).id.clone());
         }
+        if let Some(guest) = self.rsc(resource).meta.get("remote-node") {
+            attributes.insert("CRM_meta_remote_node".into(), guest.clone());
+        }
+        let replica = self.replica_of(resource).filter(|replica| replica.inside == Some(resource));
+        if let Some(address) = replica.and_then(|replica| replica.address.clone()) {
+            attributes.insert("pcmk_external_ip".into(), address);
+        }
         if let Some(code) = known.target_rc {
             attributes.insert("CRM_meta_op_target_rc".into(), code.to_string());
         }
         attributes
     }
 
+    /// What an agent in a guest is told of the guest's host: of the old one on the way down, of the new one on the way up.
+    fn host_attributes(&self, action: ActionId) -> Vec<(String, String)> {
+        let known = self.act(action);
+        let (Some(resource), Some(guest)) =
+            (known.resource, known.node.filter(|node| self.node(*node).guest))
+        else {
+            return Vec::new();
+        };
+        let host = match self.original_task(action) {
+            Task::Stop | Task::Demote => self.host_of(guest, true),
+            Task::Start | Task::Promote | Task::Monitor => self.host_of(guest, false),
+            _ => None,
+        };
+        let Some(host) = host else { return Vec::new() };
+        let target = self.rsc(resource).meta.get("container-attribute-target");
+        let pairs = [("container_attribute_target", target), ("physical_host", Some(&self.node(host).uname))];
+        pairs
+            .into_iter()
+            .filter_map(|(name, value)| Some((format!("CRM_meta_{name}"), value?.clone())))
+            .collect()
+    }
+
     /// Whether a resource's parameters have rules, which may look at the node.
     fn parameters_vary(&self, resource: ResourceId) -> bool {
-        std::iter::successors(Some(resource), |at| self.rsc(*at).parent).any(|at| {
+        std::iter::successors(Some(resource), |at| self.rsc(*at).parent.or(self.rsc(*at).bundle)).any(|at| {
             let known = self.rsc(at);
             let holders = [Some(known.element), known.template];
             holders.into_iter().flatten().any(|holder| nvpairs::have_rules(holder, "instance_attributes"))

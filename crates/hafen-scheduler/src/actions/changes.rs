@@ -16,7 +16,11 @@ const CHANGED: &str = "resource definition change";
 
 impl<'a> Cluster<'a> {
     /// Compares every node's history with the configuration. Where a node can do nothing, only maintenance has its effect.
-    pub(crate) fn check_history(&mut self) {
+    /// A connection whose address is its container's host can be compared only once all is `assigned`.
+    pub(crate) fn check_history(&mut self, assigned: bool) {
+        if assigned && !self.decides_remote {
+            return;
+        }
         let Some(status) = self.document.root().child("status") else { return };
         let mut states: Vec<(NodeIndex, Element<'a>)> = status
             .children_named("node_state")
@@ -41,7 +45,9 @@ impl<'a> Cluster<'a> {
                 let known = guesses[at].filter(|(name, _)| *name == id).or_else(|| names.get_key_value(id));
                 guesses[at] = known;
                 for &resource in known.into_iter().flat_map(|(_, resources)| resources) {
-                    self.check_resource_history(resource, node, history);
+                    if self.connects_by_host(resource) == assigned {
+                        self.check_resource_history(resource, node, history);
+                    }
                 }
             }
         }

@@ -9,7 +9,7 @@ use crate::score::INFINITY;
 /// What some instance of a clone will do.
 #[derive(Clone, Copy, Debug, Default)]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts")]
-struct Doing {
+pub(super) struct Doing {
     active: bool,
     starting: bool,
     stopping: bool,
@@ -21,27 +21,12 @@ struct Doing {
 
 impl<'a> Cluster<'a> {
     pub(crate) fn create_clone_actions(&mut self, clone: ResourceId) {
-        let mut doing = Doing::default();
         for instance in self.rsc(clone).children.clone() {
             self.create_resource_actions(instance);
         }
-        for member in self.family(clone) {
-            if self.rsc(member).children.is_empty() {
-                self.look_at(member, &mut doing);
-            }
-        }
-        let start = self.clone_pseudo_action(clone, Task::Start, !doing.starting);
-        let started = self.last_pseudo_action(clone, Task::Running, !doing.starting);
-        self.act_mut(started).runnable = doing.active || doing.starting;
-        let stop = self.clone_pseudo_action(clone, Task::Stop, !doing.stopping);
-        let stopped = self.last_pseudo_action(clone, Task::Stopped, !doing.stopping);
-        if !doing.restarting {
-            self.act_mut(stop).migratable = true;
-        }
-        self.create_notification_pseudo_actions(
-            clone,
-            [(Task::Start, start, started), (Task::Stop, stop, stopped)],
-        );
+        let doing = self.doing(&self.family(clone));
+        let changes = self.create_start_and_stop(clone, doing);
+        self.create_notification_pseudo_actions(clone, changes);
         if self.in_promotable(clone) {
             let promote = self.clone_pseudo_action(clone, Task::Promote, !doing.promoting);
             let promoted = self.last_pseudo_action(clone, Task::Promoted, !doing.promoting);
@@ -53,12 +38,37 @@ impl<'a> Cluster<'a> {
         self.order_notification_pseudo_actions(clone);
     }
 
+    pub(super) fn doing(&self, parts: &[ResourceId]) -> Doing {
+        let mut doing = Doing::default();
+        for &part in parts.iter().filter(|part| self.rsc(**part).children.is_empty()) {
+            self.look_at(part, &mut doing);
+        }
+        doing
+    }
+
+    /// The start and the stop of a clone or bundle, each with its beginning and its end.
+    pub(super) fn create_start_and_stop(
+        &mut self,
+        whole: ResourceId,
+        doing: Doing,
+    ) -> [(Task, ActionId, ActionId); 2] {
+        let start = self.clone_pseudo_action(whole, Task::Start, !doing.starting);
+        let started = self.last_pseudo_action(whole, Task::Running, !doing.starting);
+        self.act_mut(started).runnable = doing.active || doing.starting;
+        let stop = self.clone_pseudo_action(whole, Task::Stop, !doing.stopping);
+        let stopped = self.last_pseudo_action(whole, Task::Stopped, !doing.stopping);
+        if !doing.restarting {
+            self.act_mut(stop).migratable = true;
+        }
+        [(Task::Start, start, started), (Task::Stop, stop, stopped)]
+    }
+
     fn clone_pseudo_action(&mut self, clone: ResourceId, task: Task, optional: bool) -> ActionId {
         self.pseudo_action(clone, task, optional, true)
     }
 
     /// What ends a change of a clone is not put off.
-    fn last_pseudo_action(&mut self, clone: ResourceId, task: Task, optional: bool) -> ActionId {
+    pub(super) fn last_pseudo_action(&mut self, clone: ResourceId, task: Task, optional: bool) -> ActionId {
         let action = self.clone_pseudo_action(clone, task, optional);
         self.act_mut(action).priority = INFINITY;
         action
@@ -122,7 +132,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    fn order_promotable(&mut self, clone: ResourceId, instances: &[ResourceId], ordered: bool) {
+    /// What goes down comes before what goes up.
+    pub(super) fn order_role_changes(&mut self, clone: ResourceId) {
         for (first, then) in [
             (Task::Stopped, Task::Start),
             (Task::Stopped, Task::Promote),
@@ -134,6 +145,10 @@ impl<'a> Cluster<'a> {
         ] {
             self.order_tasks((clone, first), (clone, then), ORDERED);
         }
+    }
+
+    fn order_promotable(&mut self, clone: ResourceId, instances: &[ResourceId], ordered: bool) {
+        self.order_role_changes(clone);
         let mut previous: Option<ResourceId> = None;
         for &instance in instances {
             self.order_tasks((instance, Task::Demote), (instance, Task::Promote), ORDERED);

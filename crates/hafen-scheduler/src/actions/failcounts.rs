@@ -1,13 +1,14 @@
 //! Forgetting failures.
 
-use crate::model::{Cluster, NodeIndex, ResourceId, Task, Variant};
+use crate::model::{ActionId, Cluster, NodeIndex, ResourceId, Task, Variant};
 use crate::order::{End, relation};
 
 impl<'a> Cluster<'a> {
     /// Schedules clearing a failure count.
-    pub(crate) fn forget_failures(&mut self, resource: ResourceId, node: NodeIndex) {
+    pub(crate) fn forget_failures(&mut self, resource: ResourceId, node: NodeIndex) -> ActionId {
         let clear = self.resource_action(resource, Task::ClearFailcount, Some(node), false);
         self.act_mut(clear).meta.insert("op_no_wait".into(), "true".into());
+        clear
     }
 
     /// Whether the failure count is about to be cleared.
@@ -24,10 +25,8 @@ impl<'a> Cluster<'a> {
             }
             for node in self.node_indices() {
                 if self.node(node).online && self.fail_count(resource, node, true).count > 0 {
-                    self.forget_failures(resource, node);
-                    if let Some(clear) = self.action_on(resource, Task::ClearFailcount, node) {
-                        self.order(End::Action(clear), End::Task(resource, Task::Stop), relation::ORDERED);
-                    }
+                    let clear = self.forget_failures(resource, node);
+                    self.order(End::Action(clear), End::Task(resource, Task::Stop), relation::ORDERED);
                 }
             }
         }

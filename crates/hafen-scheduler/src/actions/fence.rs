@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::model::{ActionId, Cluster, NoQuorumPolicy, NodeIndex, Requires, ResourceId, Task, Variant};
-use crate::order::relation::{ORDERED, UNRUNNABLE_FIRST_BLOCKS};
+use crate::order::relation::{INTERNAL, ORDERED, UNRUNNABLE_FIRST_BLOCKS};
 use crate::standstill::NO_FENCE_DEVICE;
 
 /// Why a node is fenced that left: only then may both sides of a split shoot at each other, and a delay decide.
@@ -29,9 +29,19 @@ impl<'a> Cluster<'a> {
         for node in self.node_indices() {
             let known = self.node(node);
             let is_dc = known.is_dc;
-            let member = !known.ping && !known.remote;
-            if known.unclean && member && managed && self.can_fence(node) {
-                let fencing = self.fencing_of(node);
+            if known.ping || known.left_alone {
+                continue;
+            }
+            if known.guest {
+                if known.link.needs_reset
+                    && managed
+                    && self.can_fence(node)
+                    && let Some(fencing) = self.fencing_of_guest(node)
+                {
+                    self.order_around_fencing(fencing, node, &fenceable);
+                }
+            } else if known.unclean && managed && self.can_fence(node) {
+                let fencing = self.required_fencing(node);
                 self.order_around_fencing(fencing, node, &fenceable);
                 if is_dc {
                     of_dc = Some(fencing);
@@ -43,7 +53,7 @@ impl<'a> Cluster<'a> {
                     }
                     fencings.push(fencing);
                 }
-            } else if known.online && known.shutdown && member {
+            } else if known.online && known.shutdown && !known.remote {
                 let shutdown = self.create_shutdown(node);
                 self.order_stops_before_shutdown(node, shutdown, &all_stops);
                 if is_dc {
@@ -69,7 +79,7 @@ impl<'a> Cluster<'a> {
 
     fn fenceable(&self) -> Fenceable {
         let mut found = Fenceable::default();
-        if !self.nodes.iter().any(|node| node.unclean) {
+        if !self.nodes.iter().any(|node| node.unclean || node.link.needs_reset) {
             return found;
         }
         for resource in &self.resources {
@@ -135,7 +145,16 @@ impl<'a> Cluster<'a> {
     }
 
     /// Whether a node could be fenced: by a quorate partition, or as one that is part of this partition.
+    /// A guest is fenced by stopping its machine, wherever that runs.
     pub(crate) fn can_fence(&self, node: NodeIndex) -> bool {
+        if let Some(machine) = self.machine_of(node) {
+            let mut hosts = self.rsc(machine).running_on.iter();
+            return hosts.all(|&host| self.node(host).online || self.can_fence_by_device(host));
+        }
+        self.can_fence_by_device(node)
+    }
+
+    fn can_fence_by_device(&self, node: NodeIndex) -> bool {
         self.properties.stonith
             && (self.have_stonith_devices || self.properties.watchdog)
             && (self.properties.have_quorum
@@ -143,9 +162,14 @@ impl<'a> Cluster<'a> {
                 || self.node(node).online)
     }
 
-    fn fencing_of(&mut self, node: NodeIndex) -> ActionId {
+    /// The fencing of a node, whether it will be required or not.
+    pub(crate) fn possible_fencing(&mut self, node: NodeIndex) -> ActionId {
         let kind = self.properties.stonith_action.clone();
-        let fencing = self.fence_action(node, &kind);
+        self.fence_action(node, &kind)
+    }
+
+    pub(super) fn required_fencing(&mut self, node: NodeIndex) -> ActionId {
+        let fencing = self.possible_fencing(node);
         let reason = self.node(node).fence_reason.clone();
         if self.properties.priority_fencing_delay_seconds > 0 && reason.as_deref() == Some(GONE) {
             let delay_seconds = self.priority_delay_seconds(node);
@@ -225,8 +249,9 @@ impl<'a> Cluster<'a> {
             })
     }
 
-    fn waits_for_fencing(&self, resource: ResourceId) -> bool {
+    fn waits_for_fencing(&self, resource: ResourceId, fencing: ActionId) -> bool {
         matches!(self.rsc(resource).requires, Requires::Fencing | Requires::Unfencing)
+            || self.act(fencing).node.is_some_and(|node| self.node(node).guest)
     }
 
     /// A stop on a fenced node is done by the fencing. Where the resource requires fencing, it counts as stopped after it,
@@ -236,11 +261,14 @@ impl<'a> Cluster<'a> {
         let known = self.act_mut(stop);
         known.pseudo = true;
         known.runnable = true;
-        if self.waits_for_fencing(resource) {
-            self.order_actions(fencing, stop, ORDERED);
+        if self.waits_for_fencing(resource, fencing) {
+            // Within a bundle that could close a circle.
+            if self.bundle_of(resource).is_none() {
+                self.order_actions(fencing, stop, ORDERED | INTERNAL);
+            }
             let outer = self.actions_of(self.top_of(resource), Task::Stop, 0).last();
             if let Some(outer) = outer {
-                self.order_actions(fencing, outer, ORDERED);
+                self.order_actions(fencing, outer, ORDERED | INTERNAL);
             }
         }
         if self.rsc(resource).notify {
@@ -257,8 +285,8 @@ impl<'a> Cluster<'a> {
         let known = self.act_mut(demote);
         known.pseudo = true;
         known.runnable = true;
-        if self.waits_for_fencing(resource) {
-            self.order_actions(fencing, demote, ORDERED);
+        if self.waits_for_fencing(resource, fencing) && self.bundle_of(resource).is_none() {
+            self.order_actions(fencing, demote, ORDERED | INTERNAL);
         }
     }
 }

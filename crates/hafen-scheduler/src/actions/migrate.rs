@@ -28,12 +28,15 @@ impl<'a> Cluster<'a> {
         let requires = self.act(start).requires;
         if !under_way {
             let leave = self.resource_action(resource, Task::MigrateTo, Some(source), true);
+            let is_connection = self.rsc(resource).is_connection();
             let leave = self.act_mut(leave);
             leave.migratable = true;
             leave.requires = requires;
             leave.meta.extend(names.clone());
             // Should the source be lost meanwhile, the target must not be forgotten.
-            leave.meta.insert("record_pending".into(), "true".into());
+            if !is_connection {
+                leave.meta.insert("record_pending".into(), "true".into());
+            }
         }
         let arrive = self.resource_action(resource, Task::MigrateFrom, Some(target), true);
         let arrive = self.act_mut(arrive);

@@ -1,6 +1,7 @@
 //! Actions: what may have to be done, before it is decided what has to be.
 
 mod attributes;
+mod bundle;
 mod changes;
 mod clone;
 mod digests;
@@ -13,6 +14,7 @@ mod primitive;
 mod probe;
 mod reason;
 mod recurring;
+mod remote;
 mod settings;
 mod shutdown;
 mod task;
@@ -57,6 +59,13 @@ pub struct Action {
     pub(crate) before: Vec<(ActionId, u32)>,
     pub(crate) after: Vec<(ActionId, u32)>,
     pub(crate) reason: Option<Reason>,
+}
+
+impl Action {
+    /// Whether the graph names its node. Of pseudo-actions only the fencing of a guest has one.
+    pub(crate) fn is_on_node(&self) -> bool {
+        !self.pseudo || self.task == Task::Fence
+    }
 }
 
 impl<'a> Cluster<'a> {
@@ -237,7 +246,8 @@ impl<'a> Cluster<'a> {
         };
         let place = self.node(node);
         let done_there = task != Task::LrmDelete;
-        let (online, unclean) = (place.online, place.unclean);
+        // A guest that is off comes up with its machine.
+        let (online, unclean) = (place.online || place.guest && !place.link.needs_reset, place.unclean);
         if done_there && !online {
             self.act_mut(action).runnable = false;
             let known = self.rsc(resource);
@@ -247,9 +257,10 @@ impl<'a> Cluster<'a> {
         } else if done_there && place.pending {
             self.act_mut(action).runnable = false;
         } else if requires == Requires::Nothing {
+            let is_beyond_reach = place.guest && !self.can_fence(node);
             let known = self.act_mut(action);
             known.reason = None;
-            known.runnable = true;
+            known.runnable = !is_beyond_reach;
         } else {
             self.judge_by_quorum(action, resource);
         }
@@ -307,6 +318,7 @@ impl<'a> Cluster<'a> {
             Variant::Primitive => self.create_primitive_actions(resource),
             Variant::Group => self.create_group_actions(resource),
             Variant::Clone => self.create_clone_actions(resource),
+            Variant::Bundle => self.create_bundle_actions(resource),
         }
     }
 
@@ -321,6 +333,7 @@ impl<'a> Cluster<'a> {
             Variant::Primitive => self.create_primitive_orders(resource),
             Variant::Group => self.create_group_orders(resource),
             Variant::Clone => self.create_clone_orders(resource),
+            Variant::Bundle => self.create_bundle_orders(resource),
         }
     }
 }

@@ -164,7 +164,8 @@ impl<'a> Cluster<'a> {
     /// Tells the instances about the changes that the plan holds.
     pub(crate) fn create_notifications(&mut self) {
         self.count_turns();
-        for (turn, clone) in self.top.clone().into_iter().enumerate() {
+        for (turn, top) in self.top.clone().into_iter().enumerate() {
+            let clone = self.bundled_clone(top).unwrap_or(top);
             if self.rsc(clone).variant != Variant::Clone {
                 continue;
             }
@@ -280,7 +281,12 @@ impl<'a> Cluster<'a> {
             let nodes = self.nodes.iter().enumerate().filter(|(at, _)| some(*at));
             joined(nodes.map(|(_, node)| node.uname.as_str()))
         };
-        environment.insert("all_uname".into(), names(&|_| true));
+        environment.insert("all_uname".into(), names(&|at| !self.nodes[at].latent));
+        if self.rsc(clone).meta.get("container-attribute-target").is_some_and(|target| target == "host") {
+            let nodes = self.node_indices().filter(|node| !self.node(*node).latent);
+            let hosts = nodes.map(|node| self.node(self.host_of(node, true).unwrap_or(node)).uname.as_str());
+            environment.insert("all_hosts".into(), joined(hosts));
+        }
         environment.insert(
             "available_uname".into(),
             names(&|at| allowed.get(at).is_some_and(|weight| weight.present)),
@@ -320,7 +326,7 @@ impl<'a> Cluster<'a> {
             let implied = stop.is_some_and(|stop| self.act(stop).pseudo);
             let stays = stop.is_none_or(|stop| self.act(stop).optional);
             for node in self.rsc(member).running_on.clone() {
-                if implied && self.node(node).unclean {
+                if implied && (self.node(node).unclean || self.node(node).link.needs_reset) {
                     continue;
                 }
                 if let Some(pre) = pre {
@@ -333,6 +339,11 @@ impl<'a> Cluster<'a> {
         } else if self.rsc(member).next_role > Role::Stopped
             && let Some(node) = self.rsc(member).assigned_to
         {
+            let connects =
+                self.node(node).link.connection.and_then(|link| self.first_action(link, Task::Start, None));
+            if connects.is_some_and(|start| !self.act(start).runnable) {
+                return;
+            }
             let starts = newest(self, Task::Start).is_some_and(|start| !self.act(start).optional);
             if let Some(pre) = pre
                 && (change != Task::Start || !starts)

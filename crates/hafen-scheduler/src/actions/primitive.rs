@@ -353,7 +353,13 @@ impl<'a> Cluster<'a> {
         );
         self.order_around_unfencing(resource);
         self.order_load(resource);
-        if let Some(container) = self.rsc(resource).container {
+        if let Some(container) = self.rsc(resource).container
+            && self.node_inside_container(resource).is_none()
+        {
+            if self.rsc(resource).is_connection() {
+                // A probe that finds the machine running spares the connection its recovery.
+                self.order_tasks((container, Task::Monitor), (resource, Task::Stop), relation::ORDERED);
+            }
             self.order_tasks(
                 (container, Task::Start),
                 (resource, Task::Start),

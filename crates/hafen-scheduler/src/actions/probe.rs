@@ -1,10 +1,10 @@
 //! Probes: finding out what runs where nothing is known.
 
-use crate::model::{Cluster, Discovery, NodeIndex, ResourceId, Role, Task, Variant};
+use crate::model::{ActionId, Cluster, Discovery, NodeIndex, ResourceId, Role, Task, Variant};
 use crate::order::{End, relation};
 
 /// What holds for the probes of all nodes.
-struct Probing {
+pub(super) struct Probing {
     /// By resource: some location constraint confines its discovery, maybe to no node at all.
     exclusive: Vec<bool>,
 }
@@ -23,7 +23,12 @@ impl<'a> Cluster<'a> {
         for node in self.node_indices() {
             let known = self.node(node);
             let joining = known.pending && !known.unclean;
-            if !(known.online || joining) || known.unclean || known.ping || known.remote {
+            if !known.online && self.is_cut_off(node) {
+                self.mark_unclean(node, "the connection is unrecoverable");
+                continue;
+            }
+            let is_spared = known.ping || known.left_alone || known.link.is_not_probed;
+            if !(known.online || joining) || known.unclean || is_spared {
                 continue;
             }
             for &resource in &top {
@@ -37,13 +42,14 @@ impl<'a> Cluster<'a> {
             return;
         }
         match self.rsc(resource).variant {
-            Variant::Primitive => self.probe_primitive(resource, node, probing),
+            Variant::Primitive => drop(self.probe_primitive(resource, node, probing)),
             Variant::Group => {
                 for at in 0..self.rsc(resource).children.len() {
                     self.probe(self.rsc(resource).children[at], node, probing);
                 }
             }
             Variant::Clone => self.probe_clone(resource, node, probing),
+            Variant::Bundle => self.probe_bundle(resource, node, probing),
         }
     }
 
@@ -86,17 +92,58 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    fn probe_primitive(&mut self, resource: ResourceId, node: NodeIndex, probing: &Probing) {
-        let known = self.rsc(resource);
-        if known.orphan || known.container.is_some() || known.known_on.contains(&node) {
-            return;
+    /// Whether a resource is to be looked for on a node.
+    fn is_looked_for(&self, resource: ResourceId, node: NodeIndex, probing: &Probing) -> bool {
+        let (known, place) = (self.rsc(resource), self.node(node));
+        if known.orphan
+            || known.known_on.contains(&node)
+            || known.container.is_some() && !known.is_connection()
+        {
+            return false;
         }
-        let top = self.top_of(resource);
-        let discovery = known.allowed[node.at()].discovery;
-        let exclusive = probing.exclusive[resource.0 as usize] || probing.exclusive[top.0 as usize];
-        if discovery == Discovery::Never || exclusive && discovery != Discovery::Exclusive {
-            return;
+        let needs_member = || known.stonith_device || known.is_connection();
+        if place.remote && (needs_member() || place.guest && self.guest_in(resource).is_some()) {
+            return false;
         }
+        let confined = |by: ResourceId| probing.exclusive[by.0 as usize];
+        match known.allowed[node.at()].discovery {
+            Discovery::Never => false,
+            Discovery::Exclusive => true,
+            Discovery::Always => {
+                !(place.bundled || confined(resource) || confined(self.located_by(resource)))
+            }
+        }
+    }
+
+    /// Nothing is looked for in a guest that is off or about to be. What starts waits until that is so.
+    fn waits_for_guest(&mut self, resource: ResourceId, node: NodeIndex) -> bool {
+        let Some(machine) = self.machine_of(node) else { return false };
+        let (known, start) = (self.rsc(machine), (self.top_of(resource), Task::Start));
+        if known.role == Role::Stopped {
+            if known.assigned_to.is_some_and(|host| !known.known_on.contains(&host)) {
+                self.order_tasks((machine, Task::Monitor), start, relation::ORDERED);
+            }
+            return true;
+        }
+        let moves = known.assigned_to.is_some_and(|host| !known.running_on.contains(&host));
+        let stops =
+            self.node(node).link.needs_reset || known.failed || known.next_role == Role::Stopped || moves;
+        if stops {
+            self.order_tasks((machine, Task::Stop), start, relation::ORDERED);
+        }
+        stops
+    }
+
+    pub(super) fn probe_primitive(
+        &mut self,
+        resource: ResourceId,
+        node: NodeIndex,
+        probing: &Probing,
+    ) -> Option<ActionId> {
+        if !self.is_looked_for(resource, node, probing) || self.waits_for_guest(resource, node) {
+            return None;
+        }
+        let (known, top) = (self.rsc(resource), self.top_of(resource));
         let target_rc = if !known.running_on.contains(&node) {
             Some(7)
         } else if known.role == Role::Promoted {
@@ -130,5 +177,6 @@ impl<'a> Cluster<'a> {
         if self.rsc(resource).reload {
             self.order(End::Action(probe), End::Task(top, Task::ReloadAgent), relation::ORDERED);
         }
+        Some(probe)
     }
 }

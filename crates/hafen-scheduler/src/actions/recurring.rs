@@ -175,7 +175,7 @@ impl<'a> Cluster<'a> {
                 continue;
             }
             let known = self.node(node);
-            if known.ping || known.remote {
+            if known.ping || known.left_alone || known.latent {
                 continue;
             }
             let monitor =

@@ -2,8 +2,6 @@
 
 use std::rc::Rc;
 
-use hafen_cib::xml::Element;
-
 use super::Task;
 use crate::date;
 use crate::input::nvpairs::{self, Values};
@@ -51,7 +49,7 @@ impl<'a> Cluster<'a> {
         };
         let op = self.described_operation(resource, name, interval_ms);
         let role = op.and_then(|op| op.role);
-        let has_parameters = op.is_some_and(|op| op.element.child("instance_attributes").is_some());
+        let has_parameters = op.and_then(|op| op.element?.child("instance_attributes")).is_some();
         if matches!(task, Task::Start) || task == Task::Monitor && interval_ms == 0 {
             self.prefer_device_timeout(resource, &mut values);
         }
@@ -132,7 +130,7 @@ impl<'a> Cluster<'a> {
         ops.filter(|op| {
             op.enabled && op.name == "monitor" && op.interval_ms > 0 && op.role == Some(Role::Promoted)
         })
-        .filter_map(|op| op.element.attribute("on-fail"))
+        .filter_map(|op| op.attribute("on-fail"))
         .find(|on_fail| !on_fail.eq_ignore_ascii_case("demote"))
         .map(str::to_owned)
     }
@@ -164,11 +162,10 @@ impl<'a> Cluster<'a> {
         node: Option<crate::model::NodeIndex>,
     ) -> Values {
         let mut parameters = Values::new();
-        let Some(op) = self.described_operation(resource, task, interval_ms) else { return parameters };
-        let element: Element<'a> = op.element;
-        if element.child("instance_attributes").is_none() {
+        let element = self.described_operation(resource, task, interval_ms).and_then(|op| op.element);
+        let Some(element) = element.filter(|element| element.child("instance_attributes").is_some()) else {
             return parameters;
-        }
+        };
         let input = RuleInput {
             now: self.now,
             node_attributes: node.map(|node| &self.node(node).attributes),

@@ -32,12 +32,14 @@ pub enum Task {
     LoadStopped,
     /// Enough of several actions are possible.
     OneOrMore,
+    /// Nodes without a cluster stack are told that their maintenance begins or ends.
+    MaintenanceNodes,
     /// Another operation of an agent, by its place in `Cluster::task_names`.
     Other(u16),
 }
 
 /// Tasks with a name of their own.
-const NAMES: [(Task, &str); 22] = [
+const NAMES: [(Task, &str); 23] = [
     (Task::Start, "start"),
     (Task::Running, "running"),
     (Task::Stop, "stop"),
@@ -60,6 +62,7 @@ const NAMES: [(Task, &str); 22] = [
     (Task::LrmDelete, "lrm_delete"),
     (Task::LoadStopped, "load_stopped"),
     (Task::OneOrMore, "one-or-more"),
+    (Task::MaintenanceNodes, "maintenance_nodes"),
 ];
 
 impl Task {

@@ -97,7 +97,7 @@ impl<'a> Cluster<'a> {
 
     fn can_be_unfenced(&self, node: NodeIndex) -> bool {
         let known = self.node(node);
-        known.online && !known.unclean && !known.shutdown && !known.remote
+        known.online && !known.unclean && !known.shutdown && !known.left_alone
     }
 
     pub(crate) fn unfencing_of(&mut self, node: NodeIndex) -> ActionId {

@@ -37,7 +37,7 @@ impl<'a> Cluster<'a> {
         }
         self.show_scores(clone, "pcmk__clone_assign");
         self.sort_instances(clone);
-        self.assign_instances(clone, options.max, options.node_max, depth);
+        self.assign_instances(clone, &self.rsc(clone).children.clone(), depth);
         if options.promotable {
             self.choose_promoted(clone);
         }
@@ -45,15 +45,17 @@ impl<'a> Cluster<'a> {
         self.rsc_mut(clone).assigning = false;
     }
 
-    fn assign_instances(&mut self, clone: ResourceId, max: i32, node_max: i32, depth: usize) {
+    /// Spreads the instances of a clone, or the containers of a bundle.
+    pub(super) fn assign_instances(&mut self, clone: ResourceId, instances: &[ResourceId], depth: usize) {
+        let (max, node_max) =
+            self.rsc(clone).clone.as_ref().map_or((0, 0), |options| (options.max, options.node_max));
         let open =
             |node: &NodeIndex| self.rsc(clone).allowed[node.at()].present && self.node(*node).available();
         let usable = i32::try_from(self.node_indices().filter(open).count()).unwrap_or(i32::MAX);
         let optimal = (max / usable.max(1)).max(1);
         let mut spread = Distribution { clone, node_max, counts: vec![0; self.nodes.len()] };
-        let instances = self.rsc(clone).children.clone();
         let mut assigned = 0;
-        for &instance in &instances {
+        for &instance in instances {
             if assigned >= max {
                 break;
             }
@@ -62,7 +64,7 @@ impl<'a> Cluster<'a> {
                 assigned += 1;
             }
         }
-        for &instance in &instances {
+        for &instance in instances {
             if !self.rsc(instance).provisional {
                 continue;
             }

@@ -1,7 +1,7 @@
 //! What an assigned resource means for those that are colocated with it.
 
 use crate::ledger::{Cause, Change};
-use crate::model::{Cluster, Colocation, NodeIndex, ResourceId, Role, Variant, Weight};
+use crate::model::{Cluster, Colocation, Node, NodeIndex, ResourceId, Role, Variant, Weight};
 use crate::score::{self, INFINITY};
 
 /// What a colocation decides about its dependent.
@@ -23,12 +23,32 @@ impl<'a> Cluster<'a> {
             .any(|(weight, node)| weight.present && weight.score >= 0 && node.available())
     }
 
-    /// Whether two nodes are one as far as a colocation is concerned.
-    pub(crate) fn same_place(&self, colocation: &Colocation, left: NodeIndex, right: NodeIndex) -> bool {
+    /// The node whose attributes count in a colocation for a resource on `node`. What runs inside of a bundle is where its
+    /// container is.
+    pub(super) fn colocation_node(&self, node: NodeIndex, resource: ResourceId) -> Option<NodeIndex> {
+        match self.node(node) {
+            Node { guest: false, .. } => Some(node),
+            Node { bundled: true, .. }
+                if self.clone_of(resource).is_some_and(|clone| self.rsc(clone).bundle.is_some()) =>
+            {
+                self.host_of(node, false)
+            }
+            _ => self.attribute_holder(node, resource, false),
+        }
+    }
+
+    /// Whether two resources, each on a node, are in one place as far as a colocation is concerned.
+    pub(crate) fn same_place(
+        &self,
+        colocation: &Colocation,
+        left: (ResourceId, NodeIndex),
+        right: (ResourceId, NodeIndex),
+    ) -> bool {
+        let (left, right) = (self.colocation_node(left.1, left.0), self.colocation_node(right.1, right.0));
         match colocation.node_attribute.as_deref() {
             None | Some("#uname") => left == right,
             Some(attribute) => {
-                let value = |node: NodeIndex| self.node(node).attributes.get(attribute);
+                let value = |node: Option<NodeIndex>| self.node(node?).attributes.get(attribute);
                 match (value(left), value(right)) {
                     (Some(left), Some(right)) => left.eq_ignore_ascii_case(right),
                     (None, None) => true,
@@ -41,7 +61,15 @@ impl<'a> Cluster<'a> {
     /// Whether the dependent's wishes count for the primary.
     pub(crate) fn has_influence(&self, at: usize) -> bool {
         let colocation = &self.colocations[at];
-        colocation.influence || self.rsc(colocation.primary).running_on.is_empty()
+        let (dependent, primary) = (self.rsc(colocation.dependent), self.rsc(colocation.primary));
+        // A container that runs well does not move for the sake of its connection.
+        let stays = || {
+            !primary.failed
+                && primary.running_on.len() == 1
+                && dependent.bundle.is_some()
+                && dependent.is_connection()
+        };
+        (colocation.influence || primary.running_on.is_empty()) && (colocation.explicit || !stays())
     }
 
     /// Assigns the primary, then lets the colocation change the dependent's scores.
@@ -51,7 +79,9 @@ impl<'a> Cluster<'a> {
         let may_fail = colocation.dependent_role >= Some(Role::Promoted)
             || (colocation.score < 0 && colocation.score > -INFINITY);
         let saved = may_fail.then(|| self.rsc(resource).allowed.clone());
-        self.assign(primary, None, true, depth + 1);
+        if self.rsc(primary).provisional {
+            self.assign(primary, None, true, depth + 1);
+        }
         let mark = self.journal.mark();
         self.colocate(resource, primary, at);
         if let Some(saved) = saved
@@ -71,7 +101,7 @@ impl<'a> Cluster<'a> {
             }
             Variant::Group if self.colocations[at].score < INFINITY => self.rsc(dependent).children.clone(),
             // The instances of a clone have its colocations.
-            Variant::Group | Variant::Clone => Vec::new(),
+            Variant::Group | Variant::Clone | Variant::Bundle => Vec::new(),
         };
         let mut sum = 0;
         for member in members {
@@ -113,6 +143,7 @@ impl<'a> Cluster<'a> {
                 deltas.fold(0, score::add)
             }
             Variant::Clone => self.colocate_with_clone(dependent, primary, at),
+            Variant::Bundle => self.colocate_with_bundle(dependent, primary, at),
         }
     }
 
@@ -129,14 +160,14 @@ impl<'a> Cluster<'a> {
             return Affects::Nothing;
         }
         let known = self.rsc(dependent);
-        if colocation.dependent_role >= Some(Role::Unpromoted) && !known.provisional {
-            let clone = self.clone_of(dependent).and_then(|clone| self.rsc(clone).clone.as_ref());
-            if clone.is_some_and(|options| options.promotable) {
+        if colocation.dependent_role >= Some(Role::Unpromoted) {
+            let holder = self.role_holder(dependent);
+            if !self.rsc(holder).provisional && self.in_promotable(holder) {
                 return Affects::Promotion;
             }
         }
         let other_role = |wanted: Option<Role>, resource: ResourceId| {
-            wanted.is_some_and(|wanted| wanted != self.rsc(resource).next_role)
+            wanted.is_some_and(|wanted| wanted != self.rsc(self.role_holder(resource)).next_role)
         };
         if !preview && !known.provisional
             || other_role(colocation.dependent_role, dependent)
@@ -159,7 +190,8 @@ impl<'a> Cluster<'a> {
             if !self.rsc(dependent).allowed[node.at()].present {
                 continue;
             }
-            let together = place.map(|place| self.same_place(&self.colocations[at], node, place));
+            let together = place
+                .map(|place| self.same_place(&self.colocations[at], (dependent, node), (primary, place)));
             let change = match together {
                 None => -amount,
                 // What is a requirement is no preference: it only closes the other nodes.
@@ -182,18 +214,22 @@ impl<'a> Cluster<'a> {
         let colocation = &self.colocations[at];
         let Some(here) = self.rsc(dependent).assigned_to else { return 0 };
         let there = self.rsc(primary).assigned_to;
-        let amount = if there.is_none_or(|there| !self.same_place(colocation, here, there)) {
-            if colocation.score < INFINITY || colocation.dependent_role != Some(Role::Promoted) {
+        let amount =
+            if there.is_none_or(|there| !self.same_place(colocation, (dependent, here), (primary, there))) {
+                if colocation.score < INFINITY || colocation.dependent_role != Some(Role::Promoted) {
+                    return 0;
+                }
+                -INFINITY
+            } else if colocation
+                .primary_role
+                .is_some_and(|role| role != self.rsc(self.role_holder(primary)).next_role)
+            {
                 return 0;
-            }
-            -INFINITY
-        } else if colocation.primary_role.is_some_and(|role| role != self.rsc(primary).next_role) {
-            return 0;
-        } else if colocation.dependent_role == Some(Role::Unpromoted) {
-            -colocation.score
-        } else {
-            colocation.score
-        };
+            } else if colocation.dependent_role == Some(Role::Unpromoted) {
+                -colocation.score
+            } else {
+                colocation.score
+            };
         self.change_promotion(dependent, here, Change::Add(amount), Cause::Colocation(at));
         amount
     }
@@ -215,12 +251,7 @@ impl<'a> Cluster<'a> {
             }
         }
         if self.is_interleaved(dependent, primary) {
-            match self.compatible_instance(dependent, primary, None, false) {
-                Some(instance) => return self.colocate(dependent, instance, at),
-                None if score >= INFINITY => self.place(dependent, None, true, true),
-                None => {}
-            }
-            return 0;
+            return self.colocate_with_neighbour(dependent, primary, at);
         }
         let instances = self.rsc(primary).children.clone();
         if score < INFINITY {
@@ -236,9 +267,24 @@ impl<'a> Cluster<'a> {
         0
     }
 
+    /// An instance goes with one instance of a clone or bundle.
+    pub(super) fn colocate_with_neighbour(
+        &mut self,
+        dependent: ResourceId,
+        primary: ResourceId,
+        at: usize,
+    ) -> i32 {
+        match self.compatible_instance(dependent, primary, None, false) {
+            Some(instance) => return self.colocate(dependent, instance, at),
+            None if self.colocations[at].score >= INFINITY => self.place(dependent, None, true, true),
+            None => {}
+        }
+        0
+    }
+
     /// Whether each instance of the dependent's clone goes with one instance of the other clone.
     fn is_interleaved(&self, dependent: ResourceId, primary: ResourceId) -> bool {
-        let top = self.top_of(dependent);
+        let top = self.located_by(dependent);
         let own = self.rsc(top).clone.as_ref().filter(|own| own.interleave);
         let other = self.rsc(primary).clone.as_ref();
         own.is_some_and(|own| other.is_some_and(|other| own.node_max == other.node_max))
@@ -260,7 +306,10 @@ impl<'a> Cluster<'a> {
             if !self.rsc(resource).allowed[node.at()].present {
                 continue;
             }
-            let same = nodes.iter().find(|(other, _)| self.same_place(&self.colocations[at], node, *other));
+            let colocation = &self.colocations[at];
+            let same = nodes.iter().find(|(other, _)| {
+                self.same_place(colocation, (resource, node), (colocation.primary, *other))
+            });
             match same {
                 None => self.set_score(resource, node, -INFINITY, Cause::Colocation(at)),
                 Some((_, score)) if with_scores => {
@@ -288,7 +337,7 @@ impl<'a> Cluster<'a> {
         for (place, _) in places {
             for node in self.node_indices() {
                 if self.rsc(dependent).allowed[node.at()].present
-                    && self.same_place(&self.colocations[at], node, place)
+                    && self.same_place(&self.colocations[at], (dependent, node), (primary, place))
                 {
                     self.add_score(dependent, node, score, Cause::Colocation(at));
                 }

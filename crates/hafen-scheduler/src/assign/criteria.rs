@@ -33,6 +33,9 @@ impl<'a> Cluster<'a> {
 
     /// Adds to the scores of a resource and of everything in it.
     pub(crate) fn prefer(&mut self, resource: ResourceId, node: NodeIndex, amount: i32, cause: Cause) {
+        if self.node(node).latent {
+            return;
+        }
         let basis = self.node(node).score;
         for member in self.family(resource) {
             if basis != 0 && !self.rsc(member).allowed[node.at()].present {
@@ -56,6 +59,9 @@ impl<'a> Cluster<'a> {
 
     fn apply_location(&mut self, at: usize) {
         if self.locations[at].role == Some(Role::Promoted) {
+            if let Some(clone) = self.bundled_clone(self.locations[at].resource) {
+                self.rsc_mut(clone).locations.push(at);
+            }
             return;
         }
         let nodes = std::mem::take(&mut self.locations[at].nodes);
@@ -68,6 +74,11 @@ impl<'a> Cluster<'a> {
                 if discovery != Discovery::Always && weight.discovery != Discovery::Exclusive {
                     weight.discovery = discovery;
                 }
+            }
+            if self.rsc(resource).variant == Variant::Bundle {
+                let parts = self.rsc(resource).replicas.iter().flat_map(|its| [Some(its.container), its.ip]);
+                open.extend(parts.flatten().map(|part| (part, true)));
+                continue;
             }
             // Of a group whose members run together, the first draws the others.
             let all = self.rsc(resource).variant != Variant::Group || !self.group_is_colocated(resource);
@@ -180,7 +191,7 @@ impl<'a> Cluster<'a> {
             return;
         }
         for resource in self.resource_ids() {
-            if !self.is_confined(resource) && !self.is_confined(self.top_of(resource)) {
+            if !self.is_confined(resource) && !self.is_confined(self.located_by(resource)) {
                 continue;
             }
             for node in self.node_indices() {
@@ -189,6 +200,13 @@ impl<'a> Cluster<'a> {
                 }
             }
         }
+    }
+
+    /// The resource whose location constraints a resource shares.
+    pub(crate) fn located_by(&self, resource: ResourceId) -> ResourceId {
+        let known = self.rsc(resource);
+        let follows_bundle = known.variant == Variant::Primitive && !known.is_connection();
+        known.bundle.filter(|_| follows_bundle).unwrap_or_else(|| self.top_of(resource))
     }
 
     /// Whether some location constraint of a resource asks for exclusive discovery.

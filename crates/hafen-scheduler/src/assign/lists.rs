@@ -3,7 +3,7 @@
 use std::cmp::{Ordering, Reverse};
 use std::rc::Rc;
 
-use crate::model::{Cluster, Colocation, ResourceId, Variant};
+use crate::model::{Cluster, Colocation, Replica, ResourceId, Variant};
 use crate::score::INFINITY;
 
 /// The end of a colocation from which one looks.
@@ -16,8 +16,8 @@ pub(crate) enum Side {
 }
 
 impl<'a> Cluster<'a> {
-    /// Adds the colocations of each group member with the one before, and of what runs in a container with that, and puts all colocations in their order.
-    pub(crate) fn add_group_colocations(&mut self) {
+    /// Adds the colocations that groups, containers and bundles imply, and puts all colocations in their order.
+    pub(crate) fn add_internal_colocations(&mut self) {
         for group in self.resource_ids() {
             if self.rsc(group).variant != Variant::Group || !self.group_is_colocated(group) {
                 continue;
@@ -25,29 +25,43 @@ impl<'a> Cluster<'a> {
             let members = self.rsc(group).children.clone();
             for pair in members.windows(2) {
                 let influence = self.rsc(pair[1]).critical;
-                self.add_internal_colocation("#group-members", pair[1], pair[0], influence);
+                self.add_internal_colocation("#group-members", pair[1], pair[0], INFINITY, influence);
             }
         }
         for resource in self.resource_ids() {
-            if let Some(container) = self.rsc(resource).container {
-                self.add_internal_colocation("#resource-with-container", resource, container, true);
+            self.add_container_colocations(resource);
+            for Replica { container, ip, .. } in self.rsc(resource).replicas.clone() {
+                if let Some(ip) = ip {
+                    self.add_internal_colocation("#ip-with-container", ip, container, INFINITY, true);
+                }
             }
         }
         self.rank_colocations();
     }
 
-    fn add_internal_colocation(
+    /// Adds a colocation while resources are being assigned. It counts after those that its resources have.
+    pub(super) fn add_late_colocation(&mut self, id: &str, dependent: ResourceId, primary: ResourceId) {
+        self.add_internal_colocation(id, dependent, primary, INFINITY, true);
+        for resource in [dependent, primary] {
+            if let Some(lists) = self.colocation_lists.get_mut(resource.0 as usize) {
+                *lists = [None, None];
+            }
+        }
+    }
+
+    pub(super) fn add_internal_colocation(
         &mut self,
         id: &str,
         dependent: ResourceId,
         primary: ResourceId,
+        score: i32,
         influence: bool,
     ) {
         self.add_colocation(Colocation {
             id: id.to_owned(),
             dependent,
             primary,
-            score: INFINITY,
+            score,
             dependent_role: None,
             primary_role: None,
             node_attribute: None,
@@ -91,6 +105,7 @@ impl<'a> Cluster<'a> {
                 Side::Primary => self.rsc(colocation.dependent),
             };
             let kind = match other.variant {
+                Variant::Bundle => -1,
                 Variant::Clone if other.clone.as_ref().is_some_and(|options| options.promotable) => 0,
                 Variant::Clone => 1,
                 Variant::Group => 2,
@@ -146,7 +161,7 @@ impl<'a> Cluster<'a> {
             return Rc::clone(known);
         }
         let list = self.make_list(resource, side);
-        if !self.depends_on_earlier_members(resource, side) {
+        if !self.depends_on_earlier_members(resource, side) && self.bundle_of(resource).is_none() {
             self.colocation_lists[at][side as usize] = Some(Rc::clone(&list));
         }
         list
@@ -162,12 +177,27 @@ impl<'a> Cluster<'a> {
             && known.variant == Variant::Primitive
             && let Some(parent) = known.parent
             && self.rsc(parent).variant == Variant::Clone
+            && self.rsc(parent).bundle.is_none()
         {
             return self.list(parent, side);
         }
         let mut list = Vec::new();
         self.collect(resource, resource, side, &mut list);
+        if let Some(bundle) = self.bundle_of(resource).filter(|_| self.shares_colocations_of_bundle(resource))
+        {
+            self.merge(&mut list, self.own_list(bundle, side).iter().copied(), side);
+        }
         list.into()
+    }
+
+    /// A bundle's colocations place its containers. For what runs inside they count when its roles are chosen.
+    fn shares_colocations_of_bundle(&self, part: ResourceId) -> bool {
+        let known = self.rsc(part);
+        match (&known.clone, known.parent) {
+            (Some(options), _) => options.chooses_roles,
+            (None, Some(_)) => self.in_promotable(part) && !known.provisional,
+            (None, None) => self.replica_of(part).is_some_and(|replica| replica.container == part),
+        }
     }
 
     /// A later member of a group looks whether one before it is managed, and that may change.
@@ -201,7 +231,7 @@ impl<'a> Cluster<'a> {
                 self.merge(list, own.iter().copied().filter(|at| self.colocations[*at].explicit), side);
             }
             Variant::Group => self.collect_of_group(container, origin, side, list),
-            Variant::Clone => self.merge(list, own.iter().copied(), side),
+            Variant::Clone | Variant::Bundle => self.merge(list, own.iter().copied(), side),
         }
     }
 

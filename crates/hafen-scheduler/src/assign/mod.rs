@@ -1,5 +1,6 @@
 //! Assignment: where each resource should run.
 
+mod bundle;
 mod clone;
 mod colocation;
 mod criteria;
@@ -7,6 +8,7 @@ mod group;
 pub(crate) mod lists;
 mod primitive;
 mod promote;
+mod remote;
 mod scores;
 mod tickets;
 mod utilization;
@@ -24,6 +26,9 @@ impl<'a> Cluster<'a> {
             self.sort_by_need();
         }
         self.show_capacities("Original");
+        if self.decides_remote {
+            self.assign_connections();
+        }
         for resource in self.top.clone() {
             self.assign(resource, None, true, 0);
         }
@@ -44,7 +49,7 @@ impl<'a> Cluster<'a> {
         match self.rsc(resource).variant {
             Variant::Primitive => self.assign_primitive(resource, prefer, stop_if_fail, depth),
             Variant::Group => self.assign_group(resource, prefer, stop_if_fail, depth),
-            Variant::Clone if self.is_bundle(resource) => {
+            Variant::Bundle => {
                 self.assign_bundle(resource, depth);
                 None
             }
@@ -71,7 +76,10 @@ impl<'a> Cluster<'a> {
             return;
         }
         let usable = |node: &NodeIndex| {
-            force || (self.rsc(resource).allowed[node.at()].score >= 0 && self.node(*node).available())
+            // A guest may be off now: what is placed there waits for its start.
+            let place = self.node(*node);
+            let is_open = place.available() || place.guest && !place.left_alone;
+            force || (self.rsc(resource).allowed[node.at()].score >= 0 && is_open)
         };
         let chosen = node.filter(usable);
         self.unplace(resource);

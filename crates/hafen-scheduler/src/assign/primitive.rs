@@ -12,7 +12,7 @@ impl<'a> Cluster<'a> {
         stop_if_fail: bool,
         depth: usize,
     ) -> Option<NodeIndex> {
-        let parent = self.rsc(resource).parent;
+        let parent = self.rsc(resource).parent.or(self.rsc(resource).bundle);
         if let Some(parent) = parent
             && !self.rsc(parent).assigning
         {
@@ -30,6 +30,7 @@ impl<'a> Cluster<'a> {
         self.show_scores(resource, "pcmk__primitive_assign");
         self.decide(resource, prefer, stop_if_fail);
         self.rsc_mut(resource).assigning = false;
+        self.follow_connection(resource);
         self.rsc(resource).assigned_to
     }
 

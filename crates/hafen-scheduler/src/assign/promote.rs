@@ -24,7 +24,8 @@ impl<'a> Cluster<'a> {
         if !self.counts_for_promotion(resource, node) {
             return None;
         }
-        let attribute = |name: &str| self.node(node).attributes.get(&format!("master-{name}"));
+        let holder = self.attribute_holder(node, resource, known.provisional)?;
+        let attribute = |name: &str| self.node(holder).attributes.get(&format!("master-{name}"));
         let value = attribute(&known.history_id).or_else(|| {
             let base = base_name(&known.id);
             (!known.unique && base != known.id).then(|| attribute(base)).flatten()
@@ -180,6 +181,9 @@ impl<'a> Cluster<'a> {
     /// say: for that the clone's own table stands for the instances, each at its node.
     fn sort_promotable(&mut self, clone: ResourceId) {
         self.rsc_mut(clone).merged = true;
+        if let Some(options) = &mut self.rsc_mut(clone).clone {
+            options.chooses_roles = true;
+        }
         let instances = self.rsc(clone).children.clone();
         let places: Vec<Option<NodeIndex>> = instances
             .iter()
@@ -275,6 +279,8 @@ impl<'a> Cluster<'a> {
                 return None;
             }
         } else if fitness < 0 || !self.node(node).available() || counts[node.at()] >= node_max {
+            return None;
+        } else if self.node(node).guest && self.host_of(node, false).is_none() {
             return None;
         }
         self.rsc(clone).allowed[node.at()].present.then_some(node)

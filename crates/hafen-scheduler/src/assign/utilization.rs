@@ -112,6 +112,11 @@ impl<'a> Cluster<'a> {
                     self.add_needs(*first, counted, needs);
                 }
             }
+            Variant::Bundle => {
+                if let Some(first) = known.replicas.first() {
+                    self.add_needs(first.container, counted, needs);
+                }
+            }
             Variant::Clone => {
                 let instances = known.children.iter();
                 let mut parts = instances

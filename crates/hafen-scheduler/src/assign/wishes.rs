@@ -181,7 +181,7 @@ impl<'a> Cluster<'a> {
         let only_place = via.factor < 0.0 && self.has_one_place(self.colocations[via.colocation].dependent);
         let influence = self.has_influence(via.colocation);
         let stickiness = self.rsc(self.colocations[via.colocation].primary).stickiness;
-        let particular = self.particular_wishes(source, via.colocation);
+        let particular = self.particular_wishes(source, via.colocation, asking.owner);
         // Most colocations are mandatory, and pass on all of a score.
         let whole = (via.factor - 1.0).abs() < f32::EPSILON;
         let table = &self.resources[source.0 as usize].allowed;
@@ -219,32 +219,38 @@ impl<'a> Cluster<'a> {
     }
 
     /// What a resource wishes of each node, where that is not just its own score there.
-    fn particular_wishes(&self, source: ResourceId, at: usize) -> Option<Vec<i32>> {
+    fn particular_wishes(
+        &self,
+        source: ResourceId,
+        at: usize,
+        owner: Option<ResourceId>,
+    ) -> Option<Vec<i32>> {
         let adjusted = self.with_group_locations(source, at);
-        if adjusted.is_none() && self.colocations[at].node_attribute.is_none() {
+        let owner = owner.unwrap_or(self.colocations[at].primary);
+        let counts_hosts = |resource: ResourceId| {
+            self.decides_remote
+                && self.node_indices().any(|node| self.colocation_node(node, resource) != Some(node))
+        };
+        let by_attribute = self.colocations[at].node_attribute.as_ref().is_some_and(|name| name != "#uname");
+        let joins_nodes = by_attribute || counts_hosts(source) || counts_hosts(owner);
+        if adjusted.is_none() && !joins_nodes {
             return None;
         }
         let table = adjusted.as_ref().unwrap_or(&self.rsc(source).allowed);
-        Some(self.node_indices().map(|node| self.wish_for(table, at, node)).collect())
+        let own = |node: NodeIndex| own_wish(&table[node.at()], self.node(node));
+        // Of nodes that are one for the colocation, the best counts.
+        let best = |node: NodeIndex| {
+            let alike =
+                |other: &NodeIndex| self.same_place(&self.colocations[at], (owner, node), (source, *other));
+            self.node_indices().filter(alike).map(own).max().unwrap_or(-INFINITY)
+        };
+        Some(self.node_indices().map(|node| if joins_nodes { best(node) } else { own(node) }).collect())
     }
 
     /// Whether a resource's own scores leave it exactly one node.
     fn has_one_place(&self, resource: ResourceId) -> bool {
         let open = self.rsc(resource).allowed.iter().filter(|weight| weight.present && weight.score >= 0);
         open.take(2).count() == 1
-    }
-
-    /// A resource's score for a node, from its table; of nodes that are one for the colocation, the best.
-    fn wish_for(&self, table: &[Weight], at: usize, node: NodeIndex) -> i32 {
-        let own = |node: NodeIndex| own_wish(&table[node.at()], self.node(node));
-        let colocation = &self.colocations[at];
-        match colocation.node_attribute.as_deref() {
-            None | Some("#uname") => own(node),
-            Some(_) => {
-                let alike = |other: &NodeIndex| self.same_place(colocation, node, *other);
-                self.node_indices().filter(alike).map(own).max().unwrap_or(-INFINITY)
-            }
-        }
     }
 
     /// The location preferences of a group are given to its first member only. Where another member is named in a

@@ -11,7 +11,7 @@ pub(crate) use probes::await_own_probes_alone;
 pub(crate) use seen::Seen;
 
 use crate::actions::Shared;
-use crate::model::{ActionId, Cluster, NoQuorumPolicy, ResourceId, Task, Variant};
+use crate::model::{ActionId, Cluster, NoQuorumPolicy, NodeIndex, ResourceId, Task, Variant};
 use crate::plan::{Action, GraphParameters, Plan};
 use crate::score;
 
@@ -59,7 +59,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// All actions in the order in which Pacemaker lists them: resource by resource (a group's own before its members',
-    /// a clone's after its instances'), the last made first; then those that belong to no resource. Whoever carries out
+    /// a clone's after its instances'), the last made first; then a bundle's own, and those that belong to no resource. Whoever carries out
     /// the plan takes what is ready in this order.
     fn graph_order(&self) -> Vec<ActionId> {
         let mut ordered = Vec::with_capacity(self.actions.len());
@@ -67,6 +67,12 @@ impl<'a> Cluster<'a> {
         let mut open: Vec<(ResourceId, bool)> = self.top.iter().rev().map(|top| (*top, false)).collect();
         while let Some((resource, own)) = open.pop() {
             let known = self.rsc(resource);
+            if known.variant == Variant::Bundle {
+                let parts =
+                    known.replicas.iter().rev().flat_map(|its| [its.connection, Some(its.container), its.ip]);
+                open.extend(parts.chain([self.bundled_clone(resource)]).flatten().map(|part| (part, false)));
+                continue;
+            }
             if own || known.variant != Variant::Clone {
                 ordered.extend(known.actions.iter().rev());
             } else {
@@ -77,7 +83,10 @@ impl<'a> Cluster<'a> {
             }
         }
         let last = u32::try_from(self.actions.len()).unwrap_or(u32::MAX);
-        ordered.extend((0..last).rev().map(ActionId).filter(|action| self.act(*action).resource.is_none()));
+        let is_left = |action: &ActionId| {
+            self.act(*action).resource.is_none_or(|known| self.rsc(known).variant == Variant::Bundle)
+        };
+        ordered.extend((0..last).rev().map(ActionId).filter(is_left));
         ordered
     }
 
@@ -96,6 +105,24 @@ impl<'a> Cluster<'a> {
         }
     }
 
+    /// The node that is down when an action is complete.
+    fn downed_by(&self, action: ActionId) -> Option<NodeIndex> {
+        let known = self.act(action);
+        match known.task {
+            Task::Shutdown => known.node,
+            Task::Fence => {
+                known.node.filter(|_| known.meta.get("stonith_action").is_some_and(|kind| kind != "on"))
+            }
+            Task::Stop if !known.pseudo => {
+                let ends_migration = |(first, _): &(ActionId, u32)| {
+                    (self.act(*first).resource, self.act(*first).task) == (known.resource, Task::MigrateFrom)
+                };
+                self.rsc(known.resource?).connects.filter(|_| !known.before.iter().any(ends_migration))
+            }
+            _ => None,
+        }
+    }
+
     fn plan_action(
         &mut self,
         action: ActionId,
@@ -107,24 +134,17 @@ impl<'a> Cluster<'a> {
         let number = |action: ActionId| numbers.get(action.0 as usize).copied().unwrap_or(0);
         let mut inputs: Vec<u32> = inputs.iter().copied().map(number).collect();
         inputs.sort_unstable();
-        let node = known.node.filter(|_| !known.pseudo).map(|node| shared.node(self, node));
-        let target = known.task == Task::Fence;
+        let node = known.node.filter(|_| known.is_on_node()).map(|node| shared.node(self, node));
         let priority = known.resource.map_or(0, |resource| self.rsc(resource).priority).max(known.priority);
         Action {
             id: number(action),
             kind: self.kind_of(action, shared),
             node,
-            router: None,
+            router: self.router_of(action).filter(|_| !known.pseudo).map(|router| shared.node(self, router)),
             inputs,
             priority,
             can_fail: known.meta.get("can_fail").is_some_and(|value| score::is_true(value)),
-            downed: if (target && known.meta.get("stonith_action").is_some_and(|kind| kind != "on"))
-                || known.task == Task::Shutdown
-            {
-                known.node.map(|node| self.node(node).id.clone()).into_iter().collect()
-            } else {
-                Vec::new()
-            },
+            downed: self.downed_by(action).map(|node| self.node(node).id.clone()).into_iter().collect(),
             attributes: self.attributes_of(action, shared),
         }
     }

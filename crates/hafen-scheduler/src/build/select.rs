@@ -24,13 +24,16 @@ impl Cluster<'_> {
         if known.pseudo || matches!(known.task, Task::Fence | Task::Shutdown) {
             return true;
         }
-        let is_remote = known.node.is_some_and(|node| self.node(node).remote);
+        let is_remote = known.node.is_some_and(|node| self.node(node).left_alone);
         if is_remote || known.resource.is_some_and(|resource| self.rsc(resource).left_alone) {
             return false;
         }
         // The coordinator can forget history for a node that is away.
         known.task == Task::LrmDelete
-            || known.node.is_some_and(|node| self.node(node).online && !self.node(node).unclean)
+            || known
+                .node
+                .map(|node| self.node(node))
+                .is_some_and(|node| node.online && !node.unclean || node.guest && !node.link.needs_reset)
     }
 
     /// The actions on which an action of the plan waits.

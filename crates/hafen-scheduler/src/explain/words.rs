@@ -64,6 +64,7 @@ pub(super) fn reason(entry: &Entry, placed: &dyn Fn(&str) -> Option<String>) -> 
         }
         Reason::WishesCut => "what others wish would have driven it away: not counted".to_owned(),
         Reason::Capacity => "not enough capacity is left there (utilization)".to_owned(),
+        Reason::RemoteNode => "it is bound to a remote or guest node, or cannot run on one".to_owned(),
         Reason::NodeClosed => "the host can run nothing, or the clone is kept from it".to_owned(),
         Reason::NodeFull => "the host has all instances that it may have (clone-node-max)".to_owned(),
         Reason::InstanceLimit => "all instances that may be active are placed (clone-max)".to_owned(),

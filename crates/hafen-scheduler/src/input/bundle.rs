@@ -1,152 +1,253 @@
-//! What guest nodes and bundles imply: the connections to the nodes inside, and a bundle's containers and addresses.
+//! What a bundle implies: for each replica a container, its address, and the connection to the node inside. What runs inside
+//! of the containers is a clone.
 
-use std::net::IpAddr;
+mod parameters;
 
 use hafen_cib::xml::Element;
 
 use super::blank::blank;
-use super::remote::{CONTAINER_AGENTS, container_of, replicas};
-use super::resources::REPLICA_LIMIT;
-use super::status::base_name;
-use crate::model::{CloneOptions, Cluster, NodeIndex, ResourceId, Variant};
-use crate::score;
+use super::nvpairs::Values;
+use super::remote::{implied, implied_connection};
+use crate::ledger::Cause;
+use crate::model::{
+    CloneOptions, Cluster, Discovery, NodeIndex, Operation, Replica, Resource, ResourceId, Role, Variant,
+    Weight,
+};
+use crate::score::{self, INFINITY};
+use parameters::Layout;
 
-/// The agent of what a bundle implies.
-struct Agent<'a> {
-    provider: &'a str,
-    type_: &'a str,
+/// The agents that run a bundle's containers.
+pub(super) const CONTAINER_AGENTS: [&str; 3] = ["docker", "podman", "rkt"];
+/// More replicas than this of one bundle are not made.
+const REPLICA_LIMIT: u32 = 1_000;
+/// The address of a connection that stands for the host of its container.
+const HOST_ADDRESS: &str = "#uname";
+/// How much what runs inside prefers its own container's node, before it is bound to it.
+const OWN_NODE_SCORE: i32 = 500;
+
+fn positive(element: Element<'_>, name: &str) -> Option<u32> {
+    element.attribute(name)?.trim().parse().ok().filter(|number| *number > 0)
 }
 
-const CONNECTION: Agent<'_> = Agent { provider: "pacemaker", type_: "remote" };
-const ADDRESS: Agent<'_> = Agent { provider: "heartbeat", type_: "IPaddr2" };
+fn promoted_count(container: Element<'_>) -> Option<u32> {
+    positive(container, "promoted-max").or_else(|| positive(container, "masters"))
+}
 
-/// The address of a replica: they follow each other.
-fn address(start: &str, replica: u32) -> Option<IpAddr> {
-    Some(match start.trim().parse().ok()? {
-        IpAddr::V4(first) => IpAddr::V4(u32::from(first).checked_add(replica)?.into()),
-        IpAddr::V6(first) => IpAddr::V6(u128::from(first).checked_add(replica.into())?.into()),
-    })
+/// How many replicas a bundle has.
+pub(super) fn replica_count(container: Element<'_>) -> u32 {
+    positive(container, "replicas").or_else(|| promoted_count(container)).unwrap_or(1).min(REPLICA_LIMIT)
+}
+
+/// The element of a bundle that says which kind of container it is.
+pub fn container_of(bundle: Element<'_>) -> Option<Element<'_>> {
+    bundle.children().find(|child| CONTAINER_AGENTS.contains(&child.name()))
 }
 
 impl<'a> Cluster<'a> {
-    /// A machine that is a guest node implies the connection to it, which has the node's name.
-    pub(super) fn add_guest_connections(&mut self) {
-        for machine in self.resource_ids() {
-            let known = self.rsc(machine);
-            let name = known.meta.get("remote-node").filter(|_| known.variant == Variant::Primitive);
-            let Some(name) = name.filter(|name| !name.is_empty() && !self.by_id.contains_key(*name)) else {
-                continue;
-            };
-            let (name, id, element) = (name.clone(), known.id.clone(), known.element);
-            let connection = self.add_implied(name, element, &CONNECTION);
-            self.rsc_mut(connection).guest_of = Some(id);
-            self.top.push(connection);
-        }
-    }
-
-    fn add_implied(&mut self, id: String, element: Element<'a>, agent: &Agent<'_>) -> ResourceId {
-        let mut resource = blank(id, element, Variant::Primitive);
-        resource.class = "ocf".to_owned();
-        resource.provider = Some(agent.provider.to_owned());
-        resource.type_ = agent.type_.to_owned();
-        self.add_resource(resource)
-    }
-
-    /// A bundle, as a clone whose parts are all that it implies: for each replica its address, what runs inside, the
-    /// container, and the connection to the node inside.
     pub(super) fn unpack_bundle(&mut self, element: Element<'a>) -> Option<ResourceId> {
-        let id = element.id()?;
-        let container = container_of(element)?;
-        let mut resource = blank(id.to_owned(), element, Variant::Clone);
-        self.add_meta(&mut resource);
-        let bundle = self.add_resource(resource);
-        let inside = element.child("primitive");
-        let start = element.child("network").and_then(|network| network.attribute("ip-range-start"));
-        for replica in 0..replicas(container).min(REPLICA_LIMIT) {
-            let mut parts = Vec::new();
-            if let Some(address) = start.and_then(|start| address(start, replica)) {
-                parts.push(self.add_implied(format!("{id}-ip-{address}"), container, &ADDRESS));
-            }
-            if let Some(inside) =
-                inside.and_then(|inside| self.unpack_resource(inside, Some(bundle), Some(replica)))
-            {
-                // On the node inside it goes by the name that is configured.
-                let known = self.rsc_mut(inside);
-                known.unique = false;
-                known.history_id = base_name(&known.id).to_owned();
-                parts.push(inside);
-            }
-            let agent = Agent { provider: "heartbeat", type_: container.name() };
-            parts.push(self.add_implied(format!("{id}-{}-{replica}", agent.type_), container, &agent));
-            if inside.is_some() {
-                parts.push(self.add_implied(format!("{id}-{replica}"), container, &CONNECTION));
-            }
-            for part in parts {
-                let known = self.rsc_mut(part);
-                known.parent = Some(bundle);
-                known.instance = Some(replica);
-                self.rsc_mut(bundle).children.push(part);
-            }
+        let layout = Layout::of(element)?;
+        if layout.has_primitive && !layout.can_be_reached() {
+            let id = layout.id;
+            self.warnings
+                .push(format!("Ignoring bundle {id}: its primitive needs ip-range-start or control-port"));
+            return None;
         }
-        let parts = i32::try_from(self.rsc(bundle).children.len()).unwrap_or(i32::MAX);
-        let promoted = ["promoted-max", "masters"].into_iter().find_map(|name| container.attribute(name));
-        let promotable = promoted
-            .is_some_and(|number| number.trim().parse::<u32>().is_ok_and(|most| most > 0))
-            || self.rsc(bundle).meta.get("promotable").is_some_and(|value| score::is_true(value));
-        let options =
-            CloneOptions { max: parts, node_max: parts, unique: true, promotable, ..CloneOptions::default() };
-        self.rsc_mut(bundle).clone = Some(options);
+        let mut resource = blank(layout.id.to_owned(), element, Variant::Bundle);
+        self.add_meta(&mut resource);
+        let number = |count: u32| i32::try_from(count).unwrap_or(i32::MAX);
+        let interleave = resource.meta.get("interleave").is_some_and(|value| score::is_true(value));
+        let (max, node_max) = (number(layout.replicas), number(layout.replicas_per_host()));
+        resource.unique = node_max > 1;
+        resource.notify = resource.meta.get("notify").is_some_and(|value| score::is_true(value));
+        resource.clone = Some(CloneOptions { max, node_max, interleave, ..CloneOptions::default() });
+        let bundle = self.add_resource(resource);
+        let clone = layout.has_primitive.then(|| self.add_bundled_clone(bundle, &layout));
+        let instances = clone.map(|clone| self.rsc(clone).children.clone()).unwrap_or_default();
+        for number in 0..layout.replicas {
+            self.add_replica(bundle, &layout, number, instances.get(number as usize).copied());
+        }
+        self.rsc_mut(bundle).children.extend(clone);
         Some(bundle)
     }
 
-    /// Whether it is a bundle.
+    /// The clone of what runs inside.
+    fn add_bundled_clone(&mut self, bundle: ResourceId, layout: &Layout<'a>) -> ResourceId {
+        let promoted = promoted_count(layout.container);
+        let id = format!("{}-{}", layout.id, if promoted.is_some() { "master" } else { "clone" });
+        let mut clone = blank(id, layout.element, Variant::Clone);
+        clone.bundle = Some(bundle);
+        let per_host = layout.replicas_per_host();
+        let mut set = |name: &str, value: String| clone.meta.insert(name.to_owned(), value);
+        set("ordered", true.to_string());
+        set("clone-max", layout.replicas.to_string());
+        set("clone-node-max", per_host.to_string());
+        set("globally-unique", (per_host > 1).to_string());
+        if let Some(promoted) = promoted {
+            set("promotable", true.to_string());
+            set("promoted-max", promoted.to_string());
+        }
+        self.add_meta(&mut clone);
+        let clone = self.add_resource(clone);
+        self.unpack_instances(clone, layout.element);
+        self.rsc_mut(clone).next_role = self.target_role(clone).unwrap_or(Role::Unknown);
+        // There is no element for the clone, so what is said of the primitive holds for it.
+        let meta =
+            self.rsc(clone).children.first().map(|first| self.rsc(*first).meta.clone()).unwrap_or_default();
+        let notify = meta.get("notify").is_some_and(|value| score::is_true(value));
+        for member in self.family(clone) {
+            let known = self.rsc_mut(member);
+            known.notify |= notify;
+            if let Some(options) = &mut known.clone {
+                options.notify |= notify;
+            }
+        }
+        if let Some(target) = meta.get("container-attribute-target") {
+            for holder in [bundle, clone] {
+                self.rsc_mut(holder).meta.insert("container-attribute-target".into(), target.clone());
+            }
+        }
+        clone
+    }
+
+    fn add_replica(
+        &mut self,
+        bundle: ResourceId,
+        layout: &Layout<'a>,
+        number: u32,
+        inside: Option<ResourceId>,
+    ) {
+        let (id, agent) = (layout.id, layout.container.name());
+        let watched = |mut resource: Resource<'a>| {
+            resource.ops.push(Operation::implied("monitor", 60_000, None));
+            resource
+        };
+        let address = layout.address(number);
+        let name = format!("{id}-{agent}-{number}");
+        let container = implied(
+            name.clone(),
+            layout.container,
+            ("heartbeat", agent),
+            layout.container_parameters(number),
+        );
+        let container = self.add_part(bundle, number, watched(container));
+        let ip = address.as_deref().map(|address| {
+            let parameters = layout.address_parameters(address);
+            let ip =
+                implied(format!("{id}-ip-{address}"), layout.container, ("heartbeat", "IPaddr2"), parameters);
+            self.add_part(bundle, number, watched(ip))
+        });
+        let node = self.node_by_name(&format!("{id}-{number}")).filter(|node| self.node(*node).remote);
+        let connection = inside.zip(node).map(|(inside, node)| {
+            self.reserve_node(node, inside);
+            self.set_score(bundle, node, 0, Cause::RemoteNode);
+            self.rsc_mut(bundle).allowed[node.at()].present = false;
+            let parameters = Values::from([
+                ("addr".to_owned(), address.clone().unwrap_or_else(|| HOST_ADDRESS.to_owned())),
+                ("port".to_owned(), layout.control_port().to_owned()),
+            ]);
+            let connection =
+                implied_connection(format!("{id}-{number}"), layout.container, &name, parameters);
+            let connection = self.add_part(bundle, number, connection);
+            self.close_remote_nodes(connection);
+            connection
+        });
+        self.rsc_mut(bundle).replicas.push(Replica { container, ip, connection, inside, node, address });
+    }
+
+    fn add_part(&mut self, bundle: ResourceId, number: u32, mut part: Resource<'a>) -> ResourceId {
+        part.bundle = Some(bundle);
+        part.instance = Some(number);
+        self.add_meta(&mut part);
+        part.notify = self.rsc(bundle).notify;
+        let part = self.add_resource(part);
+        self.rsc_mut(part).next_role = self.target_role(part).unwrap_or(Role::Unknown);
+        self.rsc_mut(bundle).children.push(part);
+        part
+    }
+
+    /// The node inside of a container is for one instance alone.
+    fn reserve_node(&mut self, node: NodeIndex, inside: ResourceId) {
+        let known = self.node_mut(node);
+        (known.latent, known.bundled, known.score) = (false, true, -INFINITY);
+        for earlier in self.top.iter().flat_map(|top| self.family(*top)).collect::<Vec<_>>() {
+            self.set_score(earlier, node, -INFINITY, Cause::RemoteNode);
+        }
+        for other in self.node_indices() {
+            self.set_score(inside, other, 0, Cause::RemoteNode);
+        }
+        self.rsc_mut(inside).allowed.fill(Weight::default());
+        self.add_score(inside, node, OWN_NODE_SCORE, Cause::RemoteNode);
+        self.rsc_mut(inside).allowed[node.at()].discovery = Discovery::Exclusive;
+        if let Some(clone) = self.rsc(inside).parent {
+            self.add_score(clone, node, -INFINITY, Cause::RemoteNode);
+            self.rsc_mut(clone).allowed[node.at()].discovery = Discovery::Exclusive;
+        }
+    }
+
+    /// Keeps a resource from all nodes without a cluster stack.
+    fn close_remote_nodes(&mut self, resource: ResourceId) {
+        for node in self.node_indices() {
+            if self.node(node).remote {
+                self.set_score(resource, node, -INFINITY, Cause::RemoteNode);
+            }
+        }
+    }
+
+    /// The bundle that a resource is a part of, at any depth.
     #[must_use]
-    pub fn is_bundle(&self, resource: ResourceId) -> bool {
+    pub fn bundle_of(&self, resource: ResourceId) -> Option<ResourceId> {
+        self.rsc(self.top_of(resource)).bundle
+    }
+
+    /// The clone of what runs inside of a bundle.
+    pub(crate) fn bundled_clone(&self, bundle: ResourceId) -> Option<ResourceId> {
+        self.rsc(self.rsc(bundle).replicas.first()?.inside?).parent
+    }
+
+    /// The replica that a resource is a part of.
+    pub(crate) fn replica_of(&self, part: ResourceId) -> Option<&Replica> {
+        self.rsc(self.bundle_of(part)?).replicas.get(self.rsc(part).instance? as usize)
+    }
+
+    /// What has the roles of an instance: of a bundle's container, what runs inside.
+    pub(crate) fn role_holder(&self, instance: ResourceId) -> ResourceId {
+        let replica = self.rsc(instance).bundle.and_then(|_| self.replica_of(instance));
+        replica
+            .filter(|replica| replica.container == instance)
+            .and_then(|replica| replica.inside)
+            .unwrap_or(instance)
+    }
+
+    /// The instance of a clone at a place; of a bundle, the container.
+    pub(crate) fn instance_at(&self, resource: ResourceId, at: usize) -> Option<ResourceId> {
         let known = self.rsc(resource);
-        known.variant == Variant::Clone && known.element.name() == "bundle"
+        match known.variant {
+            Variant::Bundle => known.replicas.get(at).map(|replica| replica.container),
+            _ => known.children.get(at).copied(),
+        }
     }
 
-    /// The machine or container that a node is inside of.
-    pub fn machine_of(&self, node: NodeIndex) -> Option<&str> {
-        let node = self.node(node);
-        let connection = self.rsc(*self.by_id.get(&node.uname).filter(|_| node.guest)?);
-        if let Some(machine) = &connection.guest_of {
-            return Some(machine);
-        }
-        let mut parts = self.rsc(connection.parent?).children.iter().map(|part| self.rsc(*part));
-        let is_container = |agent: &str| CONTAINER_AGENTS.contains(&agent);
-        let container = parts.find(|part| part.instance == connection.instance && is_container(&part.type_));
-        container.map(|container| container.id.as_str())
+    /// The instances of a clone, or the containers of a bundle.
+    pub(crate) fn instances(&self, resource: ResourceId) -> impl Iterator<Item = ResourceId> {
+        (0..).map_while(move |at| self.instance_at(resource, at))
     }
 
-    /// The part of a bundle that a history on the node inside of it is about.
-    pub(super) fn inside_of_bundle(&self, node: NodeIndex, id: &str) -> Option<ResourceId> {
-        let node = self.node(node);
-        if !node.guest {
-            return None;
-        }
-        let connection = self.rsc(*self.by_id.get(&node.uname)?);
-        let bundle = connection.parent.filter(|parent| self.is_bundle(*parent))?;
-        let mut parts = self.rsc(bundle).children.iter().copied();
-        parts.find(|part| {
-            let part = self.rsc(*part);
-            part.instance == connection.instance
-                && base_name(&part.id) == base_name(id)
-                && part.id.contains(':')
-        })
+    /// Whether a resource connects to a container by the name of the container's host.
+    pub(crate) fn connects_by_host(&self, resource: ResourceId) -> bool {
+        let known = self.rsc(resource);
+        let address = known.bundle.and(known.implied.as_ref()).and_then(|parameters| parameters.get("addr"));
+        address.is_some_and(|address| address == HOST_ADDRESS)
     }
 
-    /// Bundles are left as they are.
-    pub(crate) fn assign_bundle(&mut self, bundle: ResourceId, depth: usize) {
-        if !self.rsc(bundle).provisional || self.rsc(bundle).assigning {
-            return;
+    /// The parameters that are implied for a resource.
+    pub(super) fn implied_parameters(&self, resource: ResourceId, implied: &Values) -> Values {
+        let mut parameters = implied.clone();
+        let container = self.rsc(resource).container.filter(|_| self.connects_by_host(resource));
+        let host =
+            container.and_then(|known| self.rsc(known).assigned_to.or_else(|| self.current_node(known)));
+        if let Some(host) = host {
+            parameters.insert("addr".into(), self.node(host).uname.clone());
         }
-        self.rsc_mut(bundle).assigning = true;
-        for part in self.rsc(bundle).children.clone() {
-            self.assign(part, None, true, depth + 1);
-        }
-        let known = self.rsc_mut(bundle);
-        known.provisional = false;
-        known.assigning = false;
+        parameters
     }
 }

@@ -206,6 +206,9 @@ impl<'a> Cluster<'a> {
         let meta = self.rsc(resource).meta.clone();
         let mut found = Vec::new();
         for node in self.node_indices() {
+            if self.node(node).latent {
+                continue;
+            }
             let mut next = self.next_change;
             let input = RuleInput {
                 now: self.now,
@@ -221,7 +224,9 @@ impl<'a> Cluster<'a> {
             }
             let score = match by_attribute {
                 // A node without such a score is left out.
-                Some(name) => self.node(node).attributes.get(name).and_then(|value| score::parse(value)),
+                Some(name) => self
+                    .attribute_holder(node, resource, true)
+                    .and_then(|holder| score::parse(self.node(holder).attributes.get(name)?)),
                 None => Some(fixed.unwrap_or(0)),
             };
             found.extend(score.map(|score| (node, score)));

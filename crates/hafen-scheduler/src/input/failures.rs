@@ -7,7 +7,8 @@ use super::record::{Record, rc, status};
 use super::status::base_name;
 use crate::actions::operation_key;
 use crate::ledger::Cause;
-use crate::model::{Cluster, NodeIndex, Operation, ResourceId, Variant};
+use crate::model::{Cluster, Node, NodeIndex, Operation, ResourceId, Variant};
+use crate::order::relation::FIRST_IMPLIES_THEN;
 use crate::score;
 
 /// What a node's attributes say about failures of operations of one resource.
@@ -22,22 +23,23 @@ pub struct Failures {
 /// clones with or without a number.
 pub(crate) type FailuresByName = BTreeMap<String, Failures>;
 
-impl<'a> Cluster<'a> {
-    /// Reads the failure counts out of the attributes of all nodes.
-    pub(crate) fn unpack_failures(&mut self) {
-        for node in &mut self.nodes {
-            for (attribute, value) in &node.attributes {
-                if let Some(name) = attribute.strip_prefix("fail-count-").and_then(failed) {
-                    let known = node.failures.entry(name.to_owned()).or_default();
-                    known.count = score::add(known.count, score::parse(value).unwrap_or(0));
-                } else if let Some(name) = attribute.strip_prefix("last-failure-").and_then(failed) {
-                    let known = node.failures.entry(name.to_owned()).or_default();
-                    known.last = known.last.max(score::leading_integer(value).unwrap_or(0));
-                }
+impl Node {
+    /// Reads the failure counts out of its attributes.
+    pub(super) fn count_failures(&mut self) {
+        self.failures.clear();
+        for (attribute, value) in &self.attributes {
+            if let Some(name) = attribute.strip_prefix("fail-count-").and_then(failed) {
+                let known = self.failures.entry(name.to_owned()).or_default();
+                known.count = score::add(known.count, score::parse(value).unwrap_or(0));
+            } else if let Some(name) = attribute.strip_prefix("last-failure-").and_then(failed) {
+                let known = self.failures.entry(name.to_owned()).or_default();
+                known.last = known.last.max(score::leading_integer(value).unwrap_or(0));
             }
         }
     }
+}
 
+impl<'a> Cluster<'a> {
     /// What a node's attributes say about failures of a primitive.
     pub fn recorded_failures(&self, resource: ResourceId, node: NodeIndex) -> Failures {
         let failures = &self.node(node).failures;
@@ -106,9 +108,12 @@ impl<'a> Cluster<'a> {
         found
     }
 
-    /// The same, with the failures of what runs inside of it.
-    pub(crate) fn fail_count_with_fillers(&mut self, resource: ResourceId, node: NodeIndex) -> i32 {
+    /// The same, with the failures of what runs inside of it. A bundle's container does not answer for its connection.
+    fn fail_count_with_fillers(&mut self, resource: ResourceId, node: NodeIndex) -> i32 {
         let mut count = self.fail_count(resource, node, true).count;
+        if self.rsc(resource).bundle.is_some() {
+            return count;
+        }
         for filler in self.rsc(resource).fillers.clone() {
             count = score::add(count, self.fail_count_with_fillers(filler, node));
         }
@@ -118,12 +123,8 @@ impl<'a> Cluster<'a> {
     /// Whether a failure of an operation that is configured to block is known on the node.
     fn is_blocked_by_failure(&self, resource: ResourceId, node: NodeIndex) -> bool {
         let name = base_name(&self.rsc(resource).id);
-        let blocking: Vec<&Operation<'a>> = self
-            .rsc(resource)
-            .ops
-            .iter()
-            .filter(|op| op.element.attribute("on-fail") == Some("block"))
-            .collect();
+        let blocking: Vec<&Operation<'a>> =
+            self.rsc(resource).ops.iter().filter(|op| op.attribute("on-fail") == Some("block")).collect();
         if blocking.is_empty() {
             return false;
         }
@@ -150,7 +151,8 @@ impl<'a> Cluster<'a> {
         let timeout = self.rsc(resource).failure_timeout_seconds;
         let (mut expired, mut unexpired_count) = (false, 0);
         if timeout > 0 && record.last_change >= 0 {
-            expired = self.now >= record.last_change.saturating_add(timeout);
+            expired = self.now >= record.last_change.saturating_add(timeout)
+                && !self.awaits_fencing_to_reconnect(resource, record);
             let failures = self.fail_count(resource, node, true);
             unexpired_count = failures.count;
             let due = failures.last.saturating_add(timeout).saturating_add(1);
@@ -166,16 +168,25 @@ impl<'a> Cluster<'a> {
             } else {
                 expired = false;
             }
+        } else if expired && is_last_failure && self.rsc(resource).reconnects_later {
+            forget = true;
         }
         if !expired
             && is_last_failure
             && matches!(record.task, "start" | "monitor")
+            && !self.connects_by_host(resource)
             && self.ran_with_other_parameters(resource, node, record)
         {
             forget = true;
         }
         if forget {
-            self.forget_failures(resource, node);
+            let clear = self.forget_failures(resource, node);
+            let known = self.rsc(resource);
+            if let Some(remote) = known.connects.filter(|_| known.reconnects_later && self.properties.stonith)
+            {
+                let fencing = self.possible_fencing(remote);
+                self.order_actions(fencing, clear, FIRST_IMPLIES_THEN);
+            }
         }
         let kept = record.is_probe()
             && matches!(
@@ -185,6 +196,25 @@ impl<'a> Cluster<'a> {
         expired && !kept
     }
 
+    /// A connection that broke is not tried again, whatever `reconnect_interval` says, before its node was fenced.
+    fn awaits_fencing_to_reconnect(&self, resource: ResourceId, record: &Record<'a>) -> bool {
+        let known = self.rsc(resource);
+        known.reconnects_later
+            && self.properties.stonith
+            && (record.task == "monitor" && record.interval_ms > 0)
+            && known.connects.is_some_and(|node| !self.node(node).link.was_fenced)
+    }
+
+    /// Whether a primitive has reached its `migration-threshold` on a node.
+    pub(crate) fn has_failed_too_often(&mut self, resource: ResourceId, node: NodeIndex) -> bool {
+        let known = self.rsc(resource);
+        if known.migration_threshold == 0 || known.failure_ignored {
+            return false;
+        }
+        let count = self.fail_count_with_fillers(resource, node);
+        count > 0 && count >= self.rsc(resource).migration_threshold
+    }
+
     /// Keeps resources away from where they failed too often; a failure count that is about to be cleared does not count.
     pub(crate) fn apply_failure_bans(&mut self) {
         for node in self.node_indices() {
@@ -192,18 +222,10 @@ impl<'a> Cluster<'a> {
                 continue;
             }
             for resource in self.resource_ids() {
-                let known = self.rsc(resource);
-                if known.variant != Variant::Primitive
-                    || known.migration_threshold == 0
-                    || known.failure_ignored
+                if self.rsc(resource).variant == Variant::Primitive
+                    && !self.clears_failures(resource, node)
+                    && self.has_failed_too_often(resource, node)
                 {
-                    continue;
-                }
-                if self.clears_failures(resource, node) {
-                    continue;
-                }
-                let count = self.fail_count_with_fillers(resource, node);
-                if count > 0 && count >= self.rsc(resource).migration_threshold {
                     let target =
                         self.clone_of(resource).filter(|_| !self.rsc(resource).unique).unwrap_or(resource);
                     self.ban(target, node, Cause::FailureThreshold);

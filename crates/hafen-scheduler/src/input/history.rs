@@ -12,6 +12,8 @@ pub(crate) enum OnFail {
     Ignore,
     Demote,
     Restart,
+    /// The remote node is fenced, and connected anew.
+    ResetRemote,
     RestartContainer,
     Ban,
     Block,
@@ -90,6 +92,12 @@ impl<'a> Cluster<'a> {
     fn unpack_error(&mut self, history: &mut NodeHistory<'a>, record: &mut Record<'a>) {
         if matches!(record.status, status::NO_FENCE_DEVICE | status::NO_SECRETS) {
             record.status = status::ERROR_HARD;
+        }
+        let connection = self.node(history.node).link.connection.filter(|_| self.decides_remote);
+        if record.status == status::NOT_CONNECTED
+            && let Some(connection) = connection.filter(|connection| self.rsc(*connection).managed)
+        {
+            self.mark_failed(connection);
         }
         let on_fail = self.on_fail(history.resource, record.task, record.interval_ms);
         let contained_stop = on_fail == OnFail::RestartContainer && record.task == "stop";
@@ -227,7 +235,9 @@ impl<'a> Cluster<'a> {
                 None => self.mark_active(resource),
             }
         }
+        let waits = history.on_fail == OnFail::ResetRemote && self.rsc(resource).reconnects_later;
         if recovered
+            && !waits
             && !matches!(history.on_fail, OnFail::Stop | OnFail::Ban | OnFail::Standby | OnFail::Fence)
         {
             history.on_fail = OnFail::Ignore;
@@ -327,7 +337,8 @@ impl<'a> Cluster<'a> {
 
     /// What the resource may become after a failure.
     fn apply_role_after_failure(&mut self, resource: ResourceId, record: &Record<'a>, on_fail: OnFail) {
-        let role = if on_fail == OnFail::Stop {
+        let waits = on_fail == OnFail::ResetRemote && self.rsc(resource).reconnects_later;
+        let role = if on_fail == OnFail::Stop || waits {
             Role::Stopped
         } else if record.task == "promote" {
             Role::Unpromoted

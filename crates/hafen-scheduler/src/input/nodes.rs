@@ -37,7 +37,7 @@ impl<'a> Cluster<'a> {
                 score: element.attribute("score").and_then(score::parse).unwrap_or(0),
                 ..Node::default()
             };
-            self.add_builtin_attributes(&mut node, element);
+            self.add_builtin_attributes(&mut node, Some(element));
             self.nodes.push(node);
         }
         self.unpack_remote_nodes();
@@ -48,7 +48,7 @@ impl<'a> Cluster<'a> {
         self.warnings.push(format!("Node {id} has no name"));
     }
 
-    fn add_builtin_attributes(&mut self, node: &mut Node, element: Element<'a>) {
+    pub(super) fn add_builtin_attributes(&mut self, node: &mut Node, element: Option<Element<'a>>) {
         node.attributes.insert("#uname".into(), node.uname.clone());
         node.attributes.insert("#id".into(), node.id.clone());
         node.attributes.insert("#kind".into(), if node.remote { "remote" } else { "cluster" }.into());
@@ -58,18 +58,15 @@ impl<'a> Cluster<'a> {
         }
         let builtin = node.attributes.clone();
         let input = RuleInput { now: self.now, node_attributes: Some(&builtin), ..RuleInput::default() };
-        nvpairs::unpack(
-            element,
-            "instance_attributes",
-            None,
-            &input,
-            &mut self.next_change,
-            &mut node.attributes,
-        );
+        if let Some(element) = element {
+            let (next, attributes) = (&mut self.next_change, &mut node.attributes);
+            nvpairs::unpack(element, "instance_attributes", None, &input, next, attributes);
+        }
         let site = node.attributes.get("site-name").or(self.properties.values.get("cluster-name")).cloned();
         if let Some(site) = site {
             node.attributes.insert("#site-name".into(), site);
         }
+        let Some(element) = element else { return };
         let mut amounts = nvpairs::Values::new();
         nvpairs::unpack(element, "utilization", None, &input, &mut self.next_change, &mut amounts);
         node.utilization = nvpairs::amounts(amounts, [Some(element), None]);
@@ -80,6 +77,12 @@ impl<'a> Cluster<'a> {
         let Some(status) = self.document.root().child("status") else { return };
         for state in status.children_named("node_state") {
             let Some(index) = self.node_of_state(state) else { continue };
+            if self.node(index).remote {
+                // The rest of its state counts once its connection is known.
+                let fenced = state.attribute("node_fenced").and_then(score::leading_integer);
+                self.node_mut(index).link.was_fenced = fenced.is_some_and(|time| time != 0);
+                continue;
+            }
             if self.node(index).unpacked {
                 continue;
             }
@@ -93,16 +96,14 @@ impl<'a> Cluster<'a> {
             node.expected_up = state.attribute("expected") == Some("member") && !node.shutdown;
             node.unclean = false;
             node.unseen = false;
-            if !self.node(index).has_connection {
-                self.judge_membership(state, index);
-            }
+            self.judge_membership(state, index);
             let node = self.node_mut(index);
             if !node.online || node.shutdown {
                 // Out of contention: so it counts wherever nodes are weighed apart from a resource's own scores.
                 node.score = -INFINITY;
             }
         }
-        self.unpack_health();
+        self.nodes.iter_mut().filter(|node| !node.remote).for_each(Node::count_failures);
     }
 
     /// The node that a `node_state` is about.
@@ -117,7 +118,7 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    fn unpack_transient(&mut self, state: Element<'a>, index: NodeIndex) {
+    pub(super) fn unpack_transient(&mut self, state: Element<'a>, index: NodeIndex) {
         let Some(transient) = state.child("transient_attributes") else { return };
         let mut attributes = nvpairs::Values::new();
         let input = RuleInput { now: self.now, ..RuleInput::default() };
@@ -220,7 +221,7 @@ impl<'a> Cluster<'a> {
         self.now >= due
     }
 
-    fn unpack_health(&mut self) {
+    pub(crate) fn unpack_health(&mut self) {
         let text = |name: &str| self.properties.values.get(name).map(String::as_str);
         let number = |name: &str, default: i32| text(name).and_then(score::parse).unwrap_or(default);
         let strategy = text("node-health-strategy").unwrap_or("none").to_ascii_lowercase();
@@ -254,12 +255,13 @@ impl<'a> Cluster<'a> {
 
     /// Marks a node for fencing; the first reason stays.
     pub(crate) fn mark_unclean(&mut self, index: NodeIndex, reason: &str) {
-        let node = self.node_mut(index);
-        if node.has_connection {
-            return;
+        if self.node(index).remote {
+            return self.mark_remote_unclean(index, reason);
         }
+        let node = self.node_mut(index);
         node.unclean = true;
         node.fence_reason.get_or_insert_with(|| reason.to_owned());
+        self.possible_fencing(index);
     }
 }
 

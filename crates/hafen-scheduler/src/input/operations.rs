@@ -7,6 +7,25 @@ use super::nvpairs::{self, Values};
 use super::rules::{NextChange, RuleInput};
 use crate::model::{Cluster, Operation, ResourceId};
 
+impl<'a> Operation<'a> {
+    /// An operation of an implied resource.
+    pub(super) fn implied(name: &str, interval_ms: u64, timeout: Option<&str>) -> Operation<'a> {
+        Operation {
+            element: None,
+            implied_timeout: timeout.map(str::to_owned),
+            name: name.to_owned(),
+            interval_ms,
+            enabled: true,
+            role: None,
+            ambiguous: false,
+        }
+    }
+
+    pub(crate) fn attribute(&self, name: &str) -> Option<&'a str> {
+        self.element?.attribute(name)
+    }
+}
+
 impl<'a> Cluster<'a> {
     /// The configured operation of that name and interval.
     pub(crate) fn configured_operation(
@@ -18,6 +37,7 @@ impl<'a> Cluster<'a> {
         let (task, alternative) = match task {
             "migrate_to" | "migrate_from" => (task, "migrate"),
             "reload-agent" => (task, "reload"),
+            "notified" => (task, "notify"),
             other => (other, other),
         };
         let ops = &self.rsc(resource).ops;
@@ -51,8 +71,12 @@ impl<'a> Cluster<'a> {
             operation: Some((task, interval_ms)),
             ..RuleInput::default()
         };
-        let element = self.described_operation(resource, task, interval_ms).map(|op| op.element);
-        if let Some(element) = element {
+        let op = self.described_operation(resource, task, interval_ms);
+        if let Some(op) = op.filter(|op| op.element.is_none()) {
+            settings.insert("name".into(), op.name.clone());
+            settings.extend(op.implied_timeout.clone().map(|timeout| ("timeout".to_owned(), timeout)));
+        }
+        if let Some(element) = op.and_then(|op| op.element) {
             for (name, value) in element.attributes() {
                 if !matches!(name, "id") {
                     settings.insert(name.to_owned(), value.to_owned());
@@ -105,12 +129,19 @@ impl<'a> Cluster<'a> {
             .iter()
             .filter(|op| op.name == "monitor" && op.interval_ms > 0 && op.enabled);
         let fastest = monitors.min_by_key(|op| op.interval_ms)?;
-        fastest.element.attribute("timeout").map(str::to_owned)
+        fastest.attribute("timeout").or(fastest.implied_timeout.as_deref()).map(str::to_owned)
     }
 
     /// What the configuration says about a failure of an operation.
     pub(crate) fn on_fail(&mut self, resource: ResourceId, task: &str, interval_ms: u64) -> OnFail {
         let fences = self.properties.stonith;
+        // A connection that was up and fails leaves open what runs on its node.
+        let breaks_link = self.rsc(resource).connects.is_some_and(|node| !self.node(node).guest)
+            && task != "start"
+            && (task != "monitor" || interval_ms > 0);
+        if breaks_link && !self.rsc(resource).managed {
+            return OnFail::Stop;
+        }
         let known = self.task(task);
         let settings = self.settings_for(Some(resource), known, interval_ms);
         match settings.values.get("on_fail").map(String::as_str) {
@@ -128,10 +159,11 @@ impl<'a> Cluster<'a> {
             _ => {}
         }
         match task {
-            "stop" if fences => OnFail::Fence,
-            "stop" => OnFail::Block,
             // What fails inside of something shows that the outer one has failed.
             _ if self.rsc(resource).container.is_some() => OnFail::RestartContainer,
+            _ if breaks_link => OnFail::ResetRemote,
+            "stop" if fences => OnFail::Fence,
+            "stop" => OnFail::Block,
             _ => OnFail::Restart,
         }
     }

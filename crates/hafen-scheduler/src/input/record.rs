@@ -35,6 +35,8 @@ pub(crate) mod status {
     /// The agent cannot work anywhere with this configuration.
     pub(crate) const ERROR_FATAL: i32 = 6;
     pub(crate) const NOT_INSTALLED: i32 = 7;
+    /// There was no connection to the remote node.
+    pub(crate) const NOT_CONNECTED: i32 = 8;
     pub(crate) const NO_FENCE_DEVICE: i32 = 10;
     pub(crate) const NO_SECRETS: i32 = 11;
 }

@@ -1,44 +1,16 @@
-//! Remote nodes, guest nodes and the nodes inside of bundles: hosts without a cluster stack, which a member speaks for.
-//!
-//! What runs there is known, but not managed yet. It is left alone, with all that such a node needs and all that has to be
-//! with it: nothing of it is started, stopped, moved, asked for or fenced for.
+//! Remote nodes, guest nodes and the nodes inside of bundles. They have no cluster stack: a member connects to each with a resource
+//! of the node's name, and the state of that connection tells the state of the node.
 
 use std::collections::BTreeMap;
 
 use hafen_cib::xml::Element;
 
-use super::record::{rc, sorted, status};
-use super::status::{base_name, records};
-use crate::model::{Cluster, Node, NodeIndex, ResourceId, Role, Variant};
-use crate::score::{self, INFINITY};
-
-/// The agents that run a bundle's containers.
-pub(super) const CONTAINER_AGENTS: [&str; 3] = ["docker", "podman", "rkt"];
-
-/// Why a resource is left alone.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum LeftAlone {
-    /// It is the connection to a remote node.
-    Connection,
-    /// It is the connection to a guest node, which this machine is.
-    Guest(String),
-    Bundle,
-    /// It belonged to a bundle that is no longer configured.
-    FormerBundle,
-    /// It may run on a node of that name.
-    MayRunOn(String),
-    /// Its constraints want it on a node of that name.
-    WantedOn(String),
-    /// It has to be where this one is.
-    With(ResourceId),
-}
-
-/// What the status section tells of nodes without a cluster stack.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct RemoteHistory {
-    /// The names of resources that may run there, each with the name of the node.
-    known: BTreeMap<String, String>,
-}
+use super::blank::blank;
+use super::bundle::{container_of, replica_count};
+use super::nvpairs::Values;
+use super::status::records;
+use crate::model::{Cluster, Node, NodeIndex, Operation, Remote, Resource, ResourceId, Role, Task, Variant};
+use crate::score;
 
 /// Whether an element, or a record, is of the agent that connects to remote nodes.
 fn is_connection(element: Element<'_>, template: Option<Element<'_>>) -> bool {
@@ -46,53 +18,49 @@ fn is_connection(element: Element<'_>, template: Option<Element<'_>>) -> bool {
     said("type") == Some("remote") && said("provider") == Some("pacemaker") && said("class") == Some("ocf")
 }
 
-/// Whether a node's history leaves it open that a resource runs there: it does not say as its last word that the resource
-/// has stopped, was not found, or cannot run. All resources are asked for on such nodes, so a history alone tells nothing.
-fn may_run_there(history: Element<'_>) -> bool {
-    sorted(history).last().is_some_and(|last| {
-        let stopped = match last.task {
-            "stop" => last.rc == rc::OK,
-            _ => last.is_probe() && last.rc == rc::NOT_RUNNING,
-        };
-        !(last.probed_nothing() || stopped && last.status == status::DONE)
-    })
+/// A primitive that the configuration implies. `element` is what implies it.
+pub(super) fn implied<'a>(
+    id: String,
+    element: Element<'a>,
+    (provider, type_): (&str, &str),
+    parameters: Values,
+) -> Resource<'a> {
+    let mut resource = blank(id, element, Variant::Primitive);
+    resource.class = "ocf".to_owned();
+    resource.provider = Some(provider.to_owned());
+    resource.type_ = type_.to_owned();
+    resource.implied = Some(parameters);
+    resource
 }
 
-/// The name of a bundle, of the name of one of its containers (`BUNDLE-podman-0`).
-fn bundle_of_container(id: &str) -> Option<&str> {
-    let (rest, number) = id.rsplit_once('-')?;
-    let (bundle, agent) = rest.rsplit_once('-')?;
-    let is_number = !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit());
-    (is_number && CONTAINER_AGENTS.contains(&agent)).then_some(bundle)
-}
-
-/// How many replicas a bundle has.
-pub(super) fn replicas(container: Element<'_>) -> u32 {
-    let number = |name| container.attribute(name).and_then(|text| text.trim().parse::<u32>().ok());
-    let promoted = number("promoted-max").or(number("masters")).filter(|number| *number > 0);
-    number("replicas").filter(|number| *number > 0).or(promoted).unwrap_or(1)
-}
-
-/// The element of a bundle that says which kind of container it is.
-pub fn container_of(bundle: Element<'_>) -> Option<Element<'_>> {
-    bundle.children().find(|child| CONTAINER_AGENTS.contains(&child.name()))
+/// The connection to the node inside of a machine or container.
+pub(super) fn implied_connection<'a>(
+    name: String,
+    element: Element<'a>,
+    container: &str,
+    parameters: Values,
+) -> Resource<'a> {
+    let mut connection = implied(name, element, ("pacemaker", "remote"), parameters);
+    connection.meta.insert("container".into(), container.to_owned());
+    connection.ops.push(Operation::implied("monitor", 30_000, Some("30s")));
+    connection
 }
 
 impl<'a> Cluster<'a> {
-    fn all_records(&self) -> impl Iterator<Item = Element<'a>> + use<'a> {
+    pub(super) fn all_records(&self) -> impl Iterator<Item = Element<'a>> + use<'a> {
         let status = self.document.root().child("status").into_iter();
         status.flat_map(|status| status.children_named("node_state")).flat_map(records)
     }
 
-    /// Nodes without a cluster stack, by their names, and whether they are inside of a machine or container. A connection that
-    /// is no longer configured still has its node.
+    /// The names of nodes without a cluster stack. With each, whether it is latent: a bundle's nodes come with their bundle, and
+    /// the node of a connection that is no longer configured comes with its history.
     fn remote_names(&self) -> BTreeMap<String, bool> {
         let mut names = BTreeMap::new();
         for record in self.all_records().filter(|record| is_connection(*record, None)) {
             // A name may have passed to another resource since.
             let id =
                 record.id().filter(|id| self.document.by_id(id).is_none_or(|now| now.name() != "primitive"));
-            names.extend(id.map(|id| (id.to_owned(), false)));
+            names.extend(id.map(|id| (id.to_owned(), true)));
         }
         let configuration = self.document.root().child("configuration");
         let resources = configuration.and_then(|configuration| configuration.child("resources"));
@@ -105,12 +73,12 @@ impl<'a> Cluster<'a> {
                 }
                 "nvpair" if element.attribute("name") == Some("remote-node") => {
                     let name = element.attribute("value").filter(|name| !name.is_empty());
-                    names.extend(name.map(|name| (name.to_owned(), true)));
+                    names.extend(name.map(|name| (name.to_owned(), false)));
                 }
                 "bundle" if element.child("primitive").is_some() => {
                     let (Some(id), Some(container)) = (element.id(), container_of(element)) else { continue };
-                    let of = |number| (format!("{id}-{number}"), true);
-                    names.extend((0..replicas(container).min(super::resources::REPLICA_LIMIT)).map(of));
+                    names
+                        .extend((0..replica_count(container)).map(|number| (format!("{id}-{number}"), true)));
                 }
                 _ => {}
             }
@@ -118,245 +86,194 @@ impl<'a> Cluster<'a> {
         names
     }
 
-    /// Adds the nodes that are not listed among the configured ones, or only with their attributes.
+    /// Adds the nodes that are not listed among the configured ones.
     pub(super) fn unpack_remote_nodes(&mut self) {
-        for (name, guest) in self.remote_names() {
-            let listed = self.nodes.iter_mut().find(|node| node.uname.eq_ignore_ascii_case(&name));
-            let kind = if guest { "container" } else { "remote" };
-            if let Some(node) = listed {
-                if node.remote {
-                    node.guest = guest;
-                    node.has_connection = true;
-                    node.attributes.insert("#kind".into(), kind.into());
-                }
+        for (name, latent) in self.remote_names() {
+            if self.nodes.iter().any(|node| node.uname.eq_ignore_ascii_case(&name)) {
                 continue;
             }
-            let mut node = Node {
-                id: name.clone(),
-                uname: name.clone(),
-                remote: true,
-                guest,
-                has_connection: true,
-                ..Node::default()
-            };
-            for (attribute, value) in
-                [("#uname", &*name), ("#id", &*name), ("#kind", kind), ("#is_dc", "false")]
-            {
-                node.attributes.insert(attribute.into(), value.into());
-            }
+            let mut node = Node { id: name.clone(), uname: name, remote: true, latent, ..Node::default() };
+            self.add_builtin_attributes(&mut node, None);
             self.nodes.push(node);
         }
+        self.decides_remote &= self.nodes.iter().any(|node| node.remote);
+        for node in self.nodes.iter_mut().filter(|node| node.remote) {
+            node.left_alone = !self.decides_remote;
+            (node.unclean, node.unseen) = (false, false);
+        }
     }
 
-    /// A node without a cluster stack is up while its connection is, though the member that has it may just be lost.
+    /// A machine that is a guest node implies the connection to it, which has the node's name.
+    pub(super) fn add_guest_connections(&mut self) {
+        for machine in self.resource_ids() {
+            let known = self.rsc(machine);
+            let name = known.meta.get("remote-node").filter(|_| known.variant == Variant::Primitive);
+            let Some(name) = name.filter(|name| !name.is_empty() && !self.by_id.contains_key(*name)) else {
+                continue;
+            };
+            let renamed = |pairs: [(&str, &str); 2]| -> Values {
+                let value = |(from, to): (&str, &str)| Some((to.to_owned(), known.meta.get(from)?.clone()));
+                pairs.into_iter().filter_map(value).collect()
+            };
+            let parameters = renamed([("remote-addr", "addr"), ("remote-port", "port")]);
+            let mut connection = implied_connection(name.clone(), known.element, &known.id, parameters);
+            connection
+                .meta
+                .extend(renamed([("remote-allow-migrate", "allow-migrate"), ("is-managed", "is-managed")]));
+            let timeout = known.meta.get("remote-connect-timeout").map_or("60s", String::as_str);
+            connection.ops.push(Operation::implied("start", 0, Some(timeout)));
+            connection.guest_of = Some(known.id.clone());
+            self.add_meta(&mut connection);
+            let connection = self.add_resource(connection);
+            self.top.push(connection);
+        }
+    }
+
+    /// Ties a connection to the node of its name.
+    pub(super) fn link_connection(&mut self, connection: ResourceId) {
+        let known = self.rsc(connection);
+        let node =
+            self.node_by_name(&known.id).filter(|node| known.is_connection() && self.node(*node).remote);
+        let Some(index) = node else { return };
+        let (orphan, guest) = (known.orphan, known.container.is_some());
+        if !guest {
+            let interval = self.parameters(connection, None).remove("reconnect_interval");
+            if let Some(interval_ms) = interval.as_deref().and_then(score::parse_milliseconds) {
+                let known = self.rsc_mut(connection);
+                known.reconnects_later = interval_ms > 0;
+                known.failure_timeout_seconds = score::to_seconds(interval_ms);
+            }
+        }
+        self.rsc_mut(connection).connects = Some(index);
+        let doubted = self.properties.startup_fencing && self.properties.stonith;
+        let node = self.node_mut(index);
+        node.latent = false;
+        node.guest = guest;
+        node.link.connection = Some(connection);
+        node.shutdown |= orphan;
+        if guest {
+            node.attributes.insert("#kind".into(), "container".into());
+        } else if !node.left_alone {
+            (node.unclean, node.unseen) = (doubted, true);
+        }
+    }
+
+    /// What is no longer configured still runs inside of what its history names.
+    pub(super) fn link_former_container(&mut self, record: Element<'a>) {
+        let named = |name: Option<&str>| self.by_id.get(name?).copied();
+        let (Some(resource), Some(container)) = (named(record.id()), named(record.attribute("container")))
+        else {
+            return;
+        };
+        if !self.rsc(resource).orphan || self.rsc(resource).container.is_some() {
+            return;
+        }
+        self.rsc_mut(resource).container = Some(container);
+        self.rsc_mut(container).fillers.push(resource);
+        if let Some(node) = self.rsc(resource).connects {
+            self.node_mut(node).guest = true;
+        }
+    }
+
+    /// Whether the histories that were read so far tell that a node's connection is up.
+    pub(super) fn is_connected(&self, node: NodeIndex) -> bool {
+        let Some(connection) = self.node(node).link.connection else { return false };
+        let started = |resource: ResourceId| self.rsc(resource).role == Role::Started;
+        match self.rsc(connection).container {
+            Some(container) => started(connection) && started(container),
+            None => started(connection) || self.properties.shutdown_lock,
+        }
+    }
+
+    /// Whether a node is up, by its connection and by what it is inside of.
+    pub(super) fn judge_connection(&mut self, index: NodeIndex) {
+        let Some(connection) = self.node(index).link.connection else { return };
+        let connection = self.rsc(connection);
+        let container = connection.container.map(|container| self.rsc(container));
+        let started = connection.role == Role::Started;
+        let leaves = started && connection.next_role == Role::Stopped;
+        let host_is_lost =
+            matches!(connection.running_on[..], [host] if !self.node(host).online && self.node(host).unclean);
+        let (online, needs_reset) = match container {
+            Some(container) if container.failed => (false, Some(true)),
+            _ if connection.failed => (false, None),
+            _ if connection.role == Role::Stopped => (false, Some(false)),
+            Some(container) if container.role == Role::Stopped => (false, Some(false)),
+            Some(_) if host_is_lost => (false, Some(true)),
+            _ => (started, None),
+        };
+        let node = self.node_mut(index);
+        node.online = online;
+        node.shutdown |= leaves;
+        node.link.needs_reset = needs_reset.unwrap_or(node.link.needs_reset);
+    }
+
+    /// What the state of a node without a cluster stack says, once its connection is known.
+    pub(super) fn unpack_remote_state(&mut self, index: NodeIndex, state: Element<'a>) {
+        self.judge_connection(index);
+        self.unpack_transient(state, index);
+        let unmanaged =
+            self.node(index).link.connection.is_some_and(|connection| !self.rsc(connection).managed);
+        let fences = self.properties.stonith;
+        let node = self.node_mut(index);
+        if !node.link.needs_reset {
+            (node.unclean, node.unseen) = (false, false);
+        }
+        let flag = |name: &str| node.attributes.get(name).map(|value| score::is_true(value));
+        let (standby, maintenance) = (flag("standby") == Some(true), flag("maintenance") == Some(true));
+        // Without fencing, only a probe keeps a remote node from running something a second time.
+        node.link.is_not_probed = flag("resource-discovery-enabled") == Some(false) && (fences || node.guest);
+        node.link.knows_maintenance = state.attribute("node_in_maintenance").is_some_and(score::is_true);
+        node.standby |= standby;
+        node.maintenance |= maintenance || unmanaged;
+        node.shutdown |= node.attributes.get("shutdown").is_some_and(|value| value != "0");
+        node.unpacked = true;
+        node.count_failures();
+    }
+
+    /// After all histories: a node that leaves ends its connection, and one without a history is as its connection is.
     pub(super) fn settle_remote_nodes(&mut self) {
         for index in self.node_indices() {
-            if !self.node(index).has_connection {
-                continue;
+            let Node { shutdown, unpacked, link: Remote { connection, .. }, .. } = *self.node(index);
+            let Some(connection) = connection else { continue };
+            if shutdown {
+                self.rsc_mut(connection).next_role = Role::Stopped;
             }
-            let connection = self.by_id.get(&self.node(index).uname).copied();
-            let connection = connection.filter(|connection| self.rsc(*connection).role >= Role::Started);
-            let online = connection.is_some_and(|connection| {
-                let known = self.rsc(connection);
-                let members = || known.running_on.iter().map(|member| self.node(*member));
-                let lost = self.node(index).guest && !members().any(|member| member.online);
-                !(known.failed || known.running_on.is_empty() || lost)
-            });
-            let node = self.node_mut(index);
-            node.online = online;
-            node.unclean = false;
-        }
-    }
-
-    /// Whether a state is that of a node without a cluster stack: a known one, or one whose connection is gone. Members always
-    /// tell how they stand in the cluster.
-    fn is_remote_state(&self, state: Element<'a>) -> bool {
-        match self.node_of_state(state) {
-            Some(node) => self.node(node).remote,
-            None => {
-                state.attribute("remote_node").is_some_and(score::is_true)
-                    || ["in_ccm", "crmd", "join"].iter().all(|name| state.attribute(name).is_none())
+            if !unpacked {
+                self.judge_connection(index);
+            }
+            // Where a bundle's container runs was not known while the failure inside of it was read.
+            let container = self.rsc(connection).container.filter(|_| self.node(index).link.restarts);
+            if let Some(container) = container
+                && let Some(host) = self.current_node(container)
+            {
+                self.resource_action(container, Task::Stop, Some(host), false);
             }
         }
     }
 
-    /// Notes what may run on nodes without a cluster stack, before any history is read.
-    pub(super) fn find_remote_history(&mut self) {
-        let mut found = RemoteHistory::default();
-        let status = self.document.root().child("status").into_iter();
-        for state in status.flat_map(|status| status.children_named("node_state")) {
-            if !self.is_remote_state(state) {
-                continue;
-            }
-            let node = state.attribute("uname").or(state.id()).unwrap_or_default();
-            for record in records(state).filter(|record| may_run_there(*record)) {
-                if let Some(id) = record.id() {
-                    found.known.entry(base_name(id).to_owned()).or_insert_with(|| node.to_owned());
-                }
-            }
-        }
-        self.remote_history = found;
-        for resource in self.resource_ids() {
-            if let Some(why) = self.reason_to_leave(resource) {
-                self.leave_alone(resource, why);
-            }
-        }
+    /// The machine or container that a node is inside of.
+    #[must_use]
+    pub fn machine_of(&self, node: NodeIndex) -> Option<ResourceId> {
+        self.rsc(self.node(node).link.connection?).container
     }
 
-    /// Why what the histories say of a resource, or what it is, is reason to leave it alone.
-    pub(super) fn reason_to_leave(&self, resource: ResourceId) -> Option<LeftAlone> {
-        let known = self.rsc(resource);
-        if known.element.name() == "bundle" {
-            return Some(LeftAlone::Bundle);
-        }
-        if known.variant != Variant::Primitive {
-            return None;
-        }
-        if let Some(machine) = &known.guest_of {
-            return Some(LeftAlone::Guest(machine.clone()));
-        }
-        if known.class == "ocf" && known.provider.as_deref() == Some("pacemaker") && known.type_ == "remote" {
-            return Some(LeftAlone::Connection);
-        }
-        let base = base_name(&known.id);
-        if let Some(node) = self.remote_history.known.get(base) {
-            return Some(LeftAlone::MayRunOn(node.clone()));
-        }
-        (known.orphan && self.is_of_former_bundle(&known.id, &known.type_)).then_some(LeftAlone::FormerBundle)
+    /// The node whose attributes count for a resource that is on `node`. With `container-attribute-target=host`, that is the one
+    /// that runs the guest: now, or where it is assigned.
+    pub(crate) fn attribute_holder(
+        &self,
+        node: NodeIndex,
+        resource: ResourceId,
+        now: bool,
+    ) -> Option<NodeIndex> {
+        let on_host =
+            || self.rsc(resource).meta.get("container-attribute-target").is_some_and(|of| of == "host");
+        if self.node(node).guest && on_host() { self.host_of(node, now) } else { Some(node) }
     }
 
-    /// Whether a resource that is no longer configured is the container of a bundle, or the address of one.
-    fn is_of_former_bundle(&self, id: &str, agent: &str) -> bool {
-        if bundle_of_container(id).is_some() {
-            return CONTAINER_AGENTS.contains(&agent);
-        }
-        let bundle = id.rsplit_once("-ip-").map(|(bundle, _)| bundle).filter(|_| agent == "IPaddr2");
-        bundle.is_some_and(|bundle| {
-            self.all_records().any(|record| record.id().and_then(bundle_of_container) == Some(bundle))
-        })
-    }
-
-    /// Leaves a resource alone, with all that belongs to it: members of a group run together, and instances of a clone
-    /// share their histories.
-    pub(super) fn leave_alone(&mut self, resource: ResourceId, why: LeftAlone) {
-        let top = self.top_of(resource);
-        if self.rsc(top).left_alone {
-            return;
-        }
-        for member in self.family(top) {
-            self.rsc_mut(member).left_alone = true;
-        }
-        self.left_alone.push((top, why));
-    }
-
-    /// Once constraints are known: what they bind to such nodes, and to what is left alone, is left alone as well. From here
-    /// on all of it counts as not managed.
-    pub(crate) fn leave_remote_nodes_alone(&mut self) {
-        if !self.nodes.iter().any(|node| node.remote) && self.left_alone.is_empty() {
-            return;
-        }
-        for top in self.top.clone() {
-            let instances = self.rsc(top).clone.as_ref().map_or(1, |options| options.max);
-            let wish = self.family(top).into_iter().find_map(|part| self.remote_wish(part, instances));
-            if let Some(node) = wish {
-                self.leave_alone(top, LeftAlone::WantedOn(self.node(node).uname.clone()));
-            }
-        }
-        while let Some((dependent, primary)) = self.bound_to_left_alone() {
-            self.leave_alone(dependent, LeftAlone::With(primary));
-        }
-        for node in self.nodes.iter_mut().filter(|node| node.has_connection) {
-            // What is ordered after something there need not wait for it.
-            node.online = true;
-        }
-        for resource in self.resource_ids() {
-            let known = self.rsc_mut(resource);
-            if !known.left_alone {
-                continue;
-            }
-            known.managed = false;
-            for action in known.actions.clone() {
-                self.act_mut(action).optional = true;
-            }
-        }
-    }
-
-    /// The node without a cluster stack that a resource's constraints prefer to all members, if there are enough of them for
-    /// all of its instances.
-    fn remote_wish(&self, resource: ResourceId, instances: i32) -> Option<NodeIndex> {
-        let mut scores: BTreeMap<NodeIndex, i32> = BTreeMap::new();
-        for location in self.rsc(resource).locations.iter().map(|at| &self.locations[*at]) {
-            if location.role != Some(Role::Promoted) && !location.health {
-                for &(node, amount) in &location.nodes {
-                    let score = scores.entry(node).or_default();
-                    *score = score::add(*score, amount);
-                }
-            }
-        }
-        let score = |node: NodeIndex| scores.get(&node).copied().unwrap_or(0);
-        let (remote, members): (Vec<NodeIndex>, Vec<NodeIndex>) =
-            self.node_indices().partition(|node| self.node(*node).remote);
-        let best = members.into_iter().map(score).max().unwrap_or(0).max(0);
-        let better: Vec<NodeIndex> = remote.into_iter().filter(|node| score(*node) > best).collect();
-        let enough = i32::try_from(better.len()).unwrap_or(i32::MAX) >= instances;
-        better.into_iter().max_by_key(|node| score(*node)).filter(|_| enough)
-    }
-
-    /// A resource that has to be with one that is left alone, and of which no member is known to run any.
-    fn bound_to_left_alone(&self) -> Option<(ResourceId, ResourceId)> {
-        let is_on_member = |resource: ResourceId| {
-            let mut family = self.family(resource).into_iter();
-            family.any(|part| self.rsc(part).running_on.iter().any(|node| !self.node(*node).remote))
-        };
-        let bound = self.colocations.iter().filter(|colocation| colocation.score >= INFINITY);
-        let mut pairs = bound.map(|bound| (self.top_of(bound.dependent), self.top_of(bound.primary)));
-        pairs.find(|(dependent, primary)| {
-            !self.rsc(*dependent).left_alone && self.rsc(*primary).left_alone && !is_on_member(*primary)
-        })
-    }
-
-    /// Names of resources, each with the node without a cluster stack that it may run on.
-    pub(crate) fn remote_places(&self) -> Vec<(&str, String)> {
-        let known = self.remote_history.known.iter();
-        known.map(|(resource, node)| (resource.as_str(), self.remote_node(node))).collect()
-    }
-
-    /// A node without a cluster stack, in words.
-    fn remote_node(&self, name: &str) -> String {
-        let guest = self.node_by_name(name).is_some_and(|node| self.node(node).guest);
-        format!("{} node {name}", if guest { "guest" } else { "remote" })
-    }
-
-    /// What is left alone, and why: a sentence each.
-    pub fn left_alone_lines(&self) -> Vec<String> {
-        let line = |(resource, why): &(ResourceId, LeftAlone)| {
-            let kind = if *why == LeftAlone::Bundle { "bundle " } else { "" };
-            format!("{kind}{} is left alone: {}", self.rsc(*resource).id, self.reason_left_alone(why))
-        };
-        self.left_alone.iter().map(line).collect()
-    }
-
-    /// Why a resource, or what it belongs to, is left alone, if it is: a sentence.
-    pub(crate) fn left_alone_line(&self, resource: ResourceId) -> Option<String> {
-        let top = self.top_of(resource);
-        let (_, why) = self.left_alone.iter().find(|(left, _)| *left == top)?;
-        let with = if top == resource { String::new() } else { format!(" with {}", self.rsc(top).id) };
-        Some(format!("{} is left alone{with}: {}", self.rsc(resource).id, self.reason_left_alone(why)))
-    }
-
-    fn reason_left_alone(&self, why: &LeftAlone) -> String {
-        match why {
-            LeftAlone::Connection => "remote nodes are not managed yet".to_owned(),
-            LeftAlone::Guest(machine) => {
-                format!("it is the guest node of {machine}, and guest nodes are not managed yet")
-            }
-            LeftAlone::Bundle => "bundles are not managed yet".to_owned(),
-            LeftAlone::FormerBundle => "it belongs to a bundle that is no longer configured".to_owned(),
-            LeftAlone::MayRunOn(name) => format!("it may run on the {}", self.remote_node(name)),
-            LeftAlone::WantedOn(name) => {
-                format!("its constraints place it on the {}", self.remote_node(name))
-            }
-            LeftAlone::With(primary) => format!("it must run where {} runs", self.rsc(*primary).id),
-        }
+    /// The node that runs a guest now, or is to run it.
+    pub(crate) fn host_of(&self, guest: NodeIndex, now: bool) -> Option<NodeIndex> {
+        let machine = self.machine_of(guest)?;
+        if now { self.current_node(machine) } else { self.rsc(machine).assigned_to }
     }
 }

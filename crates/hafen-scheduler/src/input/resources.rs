@@ -15,8 +15,6 @@ use crate::score;
 
 /// More instances than this of one clone are not made.
 const INSTANCE_LIMIT: i32 = 10_000;
-/// More replicas than this of one bundle are not made.
-pub(super) const REPLICA_LIMIT: u32 = 1_000;
 
 impl<'a> Cluster<'a> {
     pub(crate) fn unpack_resources(&mut self) {
@@ -33,13 +31,14 @@ impl<'a> Cluster<'a> {
                 self.top.push(resource);
             }
         }
+        self.add_guest_connections();
         // What is more important comes first wherever resources are looked at one after the other.
         let mut top = std::mem::take(&mut self.top);
         top.sort_by_key(|resource| std::cmp::Reverse(self.rsc(*resource).priority));
         self.top = top;
-        self.add_guest_connections();
         self.unpack_tags(configuration);
         self.link_containers();
+        self.resource_ids().for_each(|resource| self.link_connection(resource));
     }
 
     /// What runs inside of what (the meta attribute `container`).
@@ -123,7 +122,7 @@ impl<'a> Cluster<'a> {
         }
         let handle = self.add_resource(resource);
         match variant {
-            Variant::Primitive => {}
+            Variant::Primitive | Variant::Bundle => {}
             Variant::Group => {
                 for member in element.children_named("primitive") {
                     if let Some(member) = self.unpack_resource(member, Some(handle), instance) {
@@ -140,11 +139,15 @@ impl<'a> Cluster<'a> {
     pub(crate) fn add_resource(&mut self, mut resource: Resource<'a>) -> ResourceId {
         let handle = ResourceId(u32::try_from(self.resources.len()).unwrap_or(u32::MAX));
         resource.allowed = vec![Weight::default(); self.nodes.len()];
-        if self.properties.symmetric {
-            for weight in &mut resource.allowed {
-                weight.present = true;
+        // The connection to a guest goes wherever its machine may.
+        if self.properties.symmetric || resource.is_connection() && resource.meta.contains_key("container") {
+            for (weight, node) in resource.allowed.iter_mut().zip(&self.nodes) {
+                weight.present = !node.latent && !(node.bundled && self.properties.symmetric);
             }
             for node in self.node_indices().filter(|node| self.nodes[node.at()].score != 0) {
+                if !resource.allowed[node.at()].present {
+                    continue;
+                }
                 let change = Change::Add(self.nodes[node.at()].score);
                 let score = &mut resource.allowed[node.at()].score;
                 self.journal.write(score, Some(handle), node, change, Cause::NodeScore);
@@ -155,7 +158,7 @@ impl<'a> Cluster<'a> {
         handle
     }
 
-    fn unpack_instances(&mut self, clone: ResourceId, element: Element<'a>) {
+    pub(super) fn unpack_instances(&mut self, clone: ResourceId, element: Element<'a>) {
         let options = self.clone_options(clone, element);
         let count = options.max.clamp(0, INSTANCE_LIMIT);
         self.rsc_mut(clone).unique = options.unique;
@@ -206,8 +209,9 @@ impl<'a> Cluster<'a> {
     }
 
     fn clone_options(&mut self, clone: ResourceId, element: Element<'a>) -> CloneOptions {
-        let nodes =
-            i32::try_from(self.nodes.iter().filter(|node| !node.ping).count()).unwrap_or(i32::MAX).max(1);
+        let nodes = i32::try_from(self.nodes.iter().filter(|node| !node.ping && !node.latent).count())
+            .unwrap_or(i32::MAX)
+            .max(1);
         let meta = &self.rsc(clone).meta;
         let number = |names: &[&str], default: i32| {
             names
@@ -283,7 +287,7 @@ impl<'a> Cluster<'a> {
 
     /// Fills in meta attributes: its own, then those of what contains it, then the defaults.
     pub(super) fn add_meta(&mut self, resource: &mut Resource<'a>) {
-        let mut meta = Values::new();
+        let mut meta = std::mem::take(&mut resource.meta);
         let provider = resource.provider.clone().unwrap_or_default();
         let input = RuleInput {
             now: self.now,
@@ -294,11 +298,20 @@ impl<'a> Cluster<'a> {
             )),
             ..RuleInput::default()
         };
-        nvpairs::unpack(resource.element, "meta_attributes", None, &input, &mut self.next_change, &mut meta);
+        if resource.implied.is_none() {
+            nvpairs::unpack(
+                resource.element,
+                "meta_attributes",
+                None,
+                &input,
+                &mut self.next_change,
+                &mut meta,
+            );
+        }
         if let Some(template) = resource.template {
             nvpairs::unpack(template, "meta_attributes", None, &input, &mut self.next_change, &mut meta);
         }
-        if let Some(parent) = resource.parent {
+        if let Some(parent) = resource.parent.or(resource.bundle) {
             for (name, value) in &self.rsc(parent).meta {
                 if !meta.contains_key(name) {
                     meta.insert(name.clone(), value.clone());
@@ -334,7 +347,9 @@ impl<'a> Cluster<'a> {
         };
         resource.failure_timeout_seconds =
             text("failure-timeout").and_then(score::parse_milliseconds).map_or(0, score::to_seconds);
-        resource.allow_migrate = flag("allow-migrate").unwrap_or(false);
+        // The connection to a remote node moves without disturbing what runs there.
+        let is_remote = resource.is_connection() && !meta.contains_key("container");
+        resource.allow_migrate = flag("allow-migrate").unwrap_or(is_remote);
         resource.critical = flag("critical").unwrap_or(true);
         resource.recovery = match text("multiple-active") {
             Some("stop_only") => Recovery::StopOnly,
@@ -343,7 +358,7 @@ impl<'a> Cluster<'a> {
             _ => Recovery::StopStart,
         };
         resource.fence_device_unfences = text("provides") == Some("unfencing");
-        let default = if resource.stonith_device {
+        let default = if resource.stonith_device || resource.is_connection() {
             Requires::Quorum
         } else if resource.variant == Variant::Primitive && self.unfencing && self.properties.stonith {
             Requires::Unfencing
@@ -388,7 +403,8 @@ impl<'a> Cluster<'a> {
                     continue;
                 }
                 resource.ops.push(Operation {
-                    element,
+                    element: Some(element),
+                    implied_timeout: None,
                     name: name.to_owned(),
                     interval_ms,
                     enabled: element.attribute("enabled").and_then(score::parse_bool).unwrap_or(true),
@@ -453,6 +469,11 @@ impl<'a> Cluster<'a> {
         let mut at = Some(resource);
         while let Some(id) = at {
             let resource = self.rsc(id);
+            at = resource.parent.or(resource.bundle);
+            if let Some(implied) = &resource.implied {
+                parameters = self.implied_parameters(id, implied);
+                continue;
+            }
             nvpairs::unpack(
                 resource.element,
                 "instance_attributes",
@@ -464,7 +485,6 @@ impl<'a> Cluster<'a> {
             if let Some(template) = resource.template {
                 nvpairs::unpack(template, "instance_attributes", None, &input, &mut next, &mut parameters);
             }
-            at = resource.parent;
         }
         parameters
     }

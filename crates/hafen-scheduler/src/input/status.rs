@@ -14,45 +14,68 @@ use crate::score::{self, INFINITY};
 impl<'a> Cluster<'a> {
     /// Reads all operation history.
     pub(crate) fn unpack_history(&mut self) {
-        let Some(status) = self.document.root().child("status") else { return };
-        let states: Vec<(NodeIndex, Element<'a>)> = status
-            .children_named("node_state")
+        let status = self.document.root().child("status").into_iter();
+        let mut unread: Vec<(NodeIndex, Element<'a>)> = status
+            .flat_map(|status| status.children_named("node_state"))
             .filter_map(|state| Some((self.node_of_state(state)?, state)))
             .collect();
         // Without fencing nothing is known of a node that is not online, so nothing runs there; but it may hold locks.
         let all = self.properties.stonith || self.properties.shutdown_lock;
         let mut guesses = Guesses::default();
         self.find_remote_history();
-        // Whether a node without a cluster stack is up, the members' histories tell.
-        for remote in [false, true] {
-            if remote {
-                self.settle_remote_nodes();
-            }
-            for (node, state) in &states {
-                let known = self.node(*node);
-                if known.has_connection == remote && (all || known.online) {
-                    self.unpack_failed_migrations(*node, *state);
-                    for (at, record) in records(*state).enumerate() {
-                        self.unpack_record(*node, record, guesses.at(at));
-                    }
+        // Whether a node without a cluster stack is up, the histories of other nodes tell. Each round reads at least one.
+        for _ in 0..unread.len() {
+            let before = unread.len();
+            unread.retain(|&(node, state)| {
+                let known = self.node(node);
+                let is_due = if known.remote { self.is_connected(node) } else { all || known.online };
+                if is_due {
+                    self.unpack_node_history(node, state, &mut guesses);
                 }
+                !is_due
+            });
+            if unread.len() == before {
+                break;
             }
+        }
+        for (node, state) in unread {
+            if self.properties.stonith && !self.node(node).latent {
+                self.unpack_node_history(node, state, &mut guesses);
+            }
+        }
+        self.settle_remote_nodes();
+    }
+
+    fn unpack_node_history(&mut self, node: NodeIndex, state: Element<'a>, guesses: &mut Guesses) {
+        if self.node(node).remote {
+            self.unpack_remote_state(node, state);
+        }
+        self.unpack_failed_migrations(node, state);
+        let mut has_orphans = false;
+        for (at, record) in records(state).enumerate() {
+            has_orphans |=
+                self.unpack_record(node, record, guesses.at(at)).is_some_and(|known| self.rsc(known).orphan);
+        }
+        if has_orphans {
+            records(state).for_each(|record| self.link_former_container(record));
         }
     }
 
-    fn unpack_record(&mut self, node: NodeIndex, element: Element<'a>, guess: &mut Guess) {
-        let Some(id) = element.attribute("id") else { return };
+    fn unpack_record(
+        &mut self,
+        node: NodeIndex,
+        element: Element<'a>,
+        guess: &mut Guess,
+    ) -> Option<ResourceId> {
+        let id = element.attribute("id")?;
         let operations = record::sorted(element);
         let locks = self.properties.shutdown_lock;
         if operations.is_empty() && !locks {
-            return;
+            return None;
         }
         let found = self.resource_of_record(node, id, guess);
         let orphan = || if operations.is_empty() { None } else { Some(()) };
-        let Some(resource) = found.or_else(|| orphan().and_then(|()| self.adopt_orphan(node, id, element)))
-        else {
-            return;
-        };
+        let resource = found.or_else(|| orphan().and_then(|()| self.adopt_orphan(id, element)))?;
         if locks && let Some(time) = element.attribute("shutdown-lock").and_then(score::leading_integer) {
             self.apply_shutdown_lock(resource, node, time);
         }
@@ -75,6 +98,7 @@ impl<'a> Cluster<'a> {
         if saved > reached {
             self.rsc_mut(resource).role = saved;
         }
+        Some(resource)
     }
 
     /// Notes which recurring operations history shows as running, and which of these shall be started afresh because their
@@ -128,12 +152,7 @@ impl<'a> Cluster<'a> {
 
     /// Whether a resource is a promotable clone, or a part of one.
     pub fn is_promotable_part(&self, resource: ResourceId) -> bool {
-        self.clone_of(resource).is_some_and(|clone| {
-            // Of a bundle's parts, only what runs inside is promoted.
-            let takes_part =
-                !self.is_bundle(clone) || matches!(self.rsc(resource).element.name(), "bundle" | "primitive");
-            takes_part && self.rsc(clone).clone.as_ref().is_some_and(|options| options.promotable)
-        })
+        self.in_promotable(resource)
     }
 
     fn apply_shutdown_lock(&mut self, resource: ResourceId, node: NodeIndex, time: i64) {
@@ -153,9 +172,6 @@ impl<'a> Cluster<'a> {
 
     /// The resource that a history record is about; instances of anonymous clones are matched by where they run.
     fn resource_of_record(&mut self, node: NodeIndex, id: &str, guess: &mut Guess) -> Option<ResourceId> {
-        if let Some(inside) = self.inside_of_bundle(node, id) {
-            return Some(inside);
-        }
         let found = match self.recorded_name(id, guess) {
             // It is no longer what it was: what history says is about a resource that is gone.
             Some(found) if self.rsc(found).variant != Variant::Primitive => return None,
@@ -171,6 +187,12 @@ impl<'a> Cluster<'a> {
         };
         let clone = self.clone_of(found).filter(|clone| !self.rsc(*clone).unique);
         let found = match clone {
+            Some(clone) if self.rsc(clone).bundle.is_some() => {
+                let is_here = |instance: &ResourceId| {
+                    self.replica_of(*instance).is_some_and(|its| its.node == Some(node))
+                };
+                self.rsc(clone).children.iter().copied().find(is_here)?
+            }
             Some(clone) => self.instance_for(clone, node, base_name(id))?,
             None => found,
         };
@@ -240,7 +262,7 @@ impl<'a> Cluster<'a> {
 
     /// Whether a clone may have an instance on each node.
     fn is_everywhere(&self, clone: ResourceId) -> bool {
-        let nodes = self.nodes.iter().filter(|node| !node.ping).count();
+        let nodes = self.nodes.iter().filter(|node| !node.ping && !node.latent).count();
         self.rsc(clone)
             .clone
             .as_ref()
@@ -248,7 +270,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// A resource that only history knows.
-    fn adopt_orphan(&mut self, node: NodeIndex, id: &str, record: Element<'a>) -> Option<ResourceId> {
+    fn adopt_orphan(&mut self, id: &str, record: Element<'a>) -> Option<ResourceId> {
         let class = record.attribute("class")?;
         let type_ = record.attribute("type")?;
         let mut resource = blank(id.to_owned(), record, Variant::Primitive);
@@ -263,6 +285,7 @@ impl<'a> Cluster<'a> {
         self.add_orphan_defaults(&mut resource);
         let handle = self.add_resource(resource);
         self.top.push(handle);
+        self.link_connection(handle);
         if let Some(why) = self.reason_to_leave(handle) {
             self.leave_alone(handle, why);
         } else if !self.properties.stop_orphans {
@@ -272,7 +295,6 @@ impl<'a> Cluster<'a> {
                 self.ban(handle, node, Cause::Orphan);
             }
         }
-        let _ = node;
         Some(handle)
     }
 
@@ -286,6 +308,11 @@ impl<'a> Cluster<'a> {
         self.fence_where_active_but_lost(resource, node, role);
         let on_fail = if self.node(node).unclean { OnFail::Ignore } else { history.on_fail };
         self.apply_on_fail(resource, node, on_fail);
+        if let Some(remote) = self.rsc(resource).connects.filter(|_| self.rsc(resource).failed) {
+            // That the connection may be made again is no reason to spare the node any more.
+            let remote = self.node_mut(remote);
+            remote.unseen &= !remote.unclean;
+        }
         if role.is_active() {
             self.add_running_after(resource, node, history.on_fail != OnFail::Ignore);
             let known = self.rsc_mut(resource);
@@ -325,10 +352,20 @@ impl<'a> Cluster<'a> {
         if role <= Role::Stopped || known.online || known.maintenance || !watched {
             return;
         }
-        if self.properties.stonith {
-            let reason = format!("{} is thought to be active there", self.rsc(resource).id);
-            self.mark_unclean(node, &reason);
+        let (is_guest, connection) = (known.guest, known.link.connection);
+        let id = &self.rsc(resource).id;
+        let mut reason = format!("{id} is thought to be active there");
+        if is_guest {
+            self.mark_failed(resource);
+        } else if !self.properties.stonith {
+            return;
+        } else if connection.is_some_and(|connection| !self.rsc(connection).failed) {
+            reason = format!(
+                "{id} is active there (fencing will be revoked if remote connection can be re-established elsewhere)"
+            );
+            self.node_mut(node).unseen = true;
         }
+        self.mark_unclean(node, &reason);
     }
 
     fn apply_on_fail(&mut self, resource: ResourceId, node: NodeIndex, on_fail: OnFail) {
@@ -358,18 +395,38 @@ impl<'a> Cluster<'a> {
                     self.stop_failed(resource, resource, node);
                 }
             }
-            OnFail::RestartContainer => match self.rsc(resource).container {
-                Some(container) => self.stop_failed(resource, container, node),
-                None if self.rsc(resource).role.is_active() => self.stop_failed(resource, resource, node),
-                None => {}
-            },
+            OnFail::RestartContainer => {
+                self.mark_failed(resource);
+                let known = self.rsc(resource);
+                match (known.container, known.connects.filter(|_| known.bundle.is_some())) {
+                    (Some(_), Some(inside)) => self.node_mut(inside).link.restarts = true,
+                    (Some(container), None) => self.stop_failed(resource, container, node),
+                    (None, _) if known.role.is_active() => self.stop_failed(resource, resource, node),
+                    (None, _) => {}
+                }
+            }
+            OnFail::ResetRemote => self.reset_remote_node(resource, node),
+        }
+    }
+
+    /// A connection has failed on a member.
+    fn reset_remote_node(&mut self, connection: ResourceId, member: NodeIndex) {
+        self.mark_failed(connection);
+        let node = self.rsc(connection).connects.filter(|node| !self.node(*node).link.was_fenced);
+        if let Some(node) = node.filter(|_| self.properties.stonith) {
+            self.mark_unclean(node, "remote connection is unrecoverable");
+        }
+        if self.rsc(connection).role.is_active() {
+            self.resource_action(connection, Task::Stop, Some(member), false);
+        }
+        if self.rsc(connection).reconnects_later {
+            self.rsc_mut(connection).next_role = Role::Stopped;
         }
     }
 
     /// A failed resource, or what contains it, has to stop.
     fn stop_failed(&mut self, resource: ResourceId, stopped: ResourceId, node: NodeIndex) {
-        self.rsc_mut(resource).failed = true;
-        self.rsc_mut(resource).stop_on_fail = true;
+        self.mark_failed(resource);
         self.resource_action(stopped, Task::Stop, Some(node), false);
     }
 
@@ -400,7 +457,7 @@ impl<'a> Cluster<'a> {
             if primitive && self.rsc(id).running_on.len() > 1 {
                 self.multiply_active(id);
             }
-            at = self.rsc(id).parent;
+            at = self.rsc(id).parent.or(self.rsc(id).bundle);
         }
     }
 
@@ -410,6 +467,9 @@ impl<'a> Cluster<'a> {
         if priority != 0 && !failed {
             let worth = priority.saturating_add(i32::from(promoted));
             self.node_mut(node).priority = score::add(self.node(node).priority, worth);
+            if let Some(host) = self.host_of(node, true) {
+                self.node_mut(host).priority = score::add(self.node(host).priority, worth);
+            }
         }
         self.node_mut(node).running.push(resource);
         if self.node(node).maintenance {
@@ -419,12 +479,12 @@ impl<'a> Cluster<'a> {
     }
 
     fn mark_parents_running(&mut self, resource: ResourceId, node: NodeIndex) {
-        let mut at = self.rsc(resource).parent;
+        let mut at = self.rsc(resource).parent.or(self.rsc(resource).bundle);
         while let Some(parent) = at {
             if !self.rsc(parent).running_on.contains(&node) {
                 self.rsc_mut(parent).running_on.push(node);
             }
-            at = self.rsc(parent).parent;
+            at = self.rsc(parent).parent.or(self.rsc(parent).bundle);
         }
     }
 

@@ -11,7 +11,7 @@ impl Cluster<'_> {
         let mut open = vec![action];
         while let Some(action) = open.pop() {
             let Some(primary) = self.act(action).resource else { continue };
-            let why = self.top_of(primary);
+            let why = self.outermost(primary);
             for (resource, task) in self.blocked_with(action) {
                 self.block_task(resource, task, why, &mut open);
             }
@@ -26,7 +26,7 @@ impl Cluster<'_> {
         }
         let Some(resource) = known.resource else { return Vec::new() };
         let task = known.task;
-        let top = self.top_of(resource);
+        let top = self.outermost(resource);
         // As long as a part can, the whole is not given up.
         for &child in &self.rsc(top).children {
             let part = self.first_action(child, task, None);

@@ -121,8 +121,7 @@ impl<'a> Cluster<'a> {
     /// Then waits until a number of the first clone's instances can be there.
     fn order_minimum(&mut self, first: Side, then: Side, flags: u32, minimum: i32, id: &str) {
         let pseudo_action = self.some_of(&format!("clone-one-or-more:{id}"), minimum);
-        for at in 0..self.rsc(first.0).children.len() {
-            let instance = self.rsc(first.0).children[at];
+        for instance in self.instances(first.0).collect::<Vec<_>>() {
             self.order(
                 End::Task(instance, first.1),
                 End::Action(pseudo_action),

@@ -34,6 +34,12 @@ impl Cluster<'_> {
             Variant::Primitive => own,
             Variant::Group => self.group_flags(action, resource, node),
             Variant::Clone => self.clone_flags(action, resource, node),
+            Variant::Bundle => {
+                // Containers start and stop; what runs inside changes roles.
+                let of_roles = matches!(self.original_task(action), Task::Promote | Task::Demote);
+                let parts = self.bundled_clone(resource).filter(|_| of_roles).unwrap_or(resource);
+                self.clone_flags(action, parts, node)
+            }
         }
     }
 
@@ -67,8 +73,8 @@ impl Cluster<'_> {
         let mut flags = Flags { optional: true, runnable: true };
         let task = self.original_task(action);
         let mut any_runnable = false;
-        for at in 0..self.rsc(clone).children.len() {
-            let instance = self.rsc(clone).children[at];
+        for at in 0.. {
+            let Some(instance) = self.instance_at(clone, at) else { break };
             // A group's pseudo-actions are on no node, and it has one of its own for the end of a task.
             let is_group = self.rsc(instance).variant == Variant::Group;
             let own_node = node.filter(|_| !is_group);
@@ -136,6 +142,10 @@ impl Cluster<'_> {
         };
         let find = |key: Key| resource.actions.iter().rev().copied().find(|action| fits(&key, action));
         let told = Key::Notify("confirmed-post", end);
+        // Only its clone tells, so a bundle that says `notify` itself is waited for at the beginning of its change.
+        if resource.variant == Variant::Bundle && resource.notify {
+            return first;
+        }
         let of_outermost = resource.notify && resource.parent.is_none();
         of_outermost.then(|| find(told)).flatten().or_else(|| find(Key::Operation)).unwrap_or(first)
     }

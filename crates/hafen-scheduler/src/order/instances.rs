@@ -11,8 +11,8 @@ impl Cluster<'_> {
             return false;
         };
         if first_resource == then_resource
-            || self.rsc(first_resource).variant != Variant::Clone
-            || self.rsc(then_resource).variant != Variant::Clone
+            || self.rsc(first_resource).clone.is_none()
+            || self.rsc(then_resource).clone.is_none()
         {
             return false;
         }
@@ -40,15 +40,24 @@ impl Cluster<'_> {
         };
         let current = self.goes_down(first);
         let (first_task, then_task) = (self.original_task(first), self.act(then).task);
-        for at in 0..self.rsc(then_clone).children.len() {
-            let then_instance = self.rsc(then_clone).children[at];
+        // Of bundles, what is waited for is the service inside, unless it is a stop. What waits is the container, unless it is a
+        // change of roles.
+        let first_inside = first_task != Task::Stop;
+        let then_inside = matches!(then_task.of_members(), Task::Promote | Task::Demote);
+        for at in 0.. {
+            let Some(then_instance) = self.instance_at(then_clone, at) else { break };
             let Some(first_instance) = self.compatible_instance(then_instance, first_clone, None, current)
             else {
                 changed.then |= self.hold_back(then_instance, kind, current);
                 continue;
             };
-            let Some(first_part) = self.first_action(first_instance, first_task, node) else { continue };
-            let Some(then_part) = self.first_action(then_instance, then_task, node) else { continue };
+            let Some(first_part) = self.instance_action(first_instance, first_inside, first_task, node)
+            else {
+                continue;
+            };
+            let Some(then_part) = self.instance_action(then_instance, then_inside, then_task, node) else {
+                continue;
+            };
             if self.relate(first_part, then_part, kind) {
                 changed = Changed { first: true, then: true };
                 self.look_again_at(then_part);
@@ -66,6 +75,18 @@ impl Cluster<'_> {
         changed
     }
 
+    /// An action of an instance; of a bundle's container, perhaps that of what runs `inside`.
+    fn instance_action(
+        &self,
+        instance: ResourceId,
+        inside: bool,
+        task: Task,
+        node: Option<NodeIndex>,
+    ) -> Option<ActionId> {
+        let owner = if inside { self.role_holder(instance) } else { instance };
+        self.first_action(owner, task, node.filter(|_| owner == instance))
+    }
+
     /// The instance of a clone that is where a resource is, or may be: on its node now (`current`) or later; where it is
     /// nowhere yet, on the best of the nodes that it may have.
     pub(crate) fn compatible_instance(
@@ -76,6 +97,9 @@ impl Cluster<'_> {
         current: bool,
     ) -> Option<ResourceId> {
         if let Some(node) = self.single_place(resource, current) {
+            // What runs inside of a container is beside the other containers of its host.
+            let beside_containers = self.node(node).bundled && self.rsc(clone).variant == Variant::Bundle;
+            let node = if beside_containers { self.host_of(node, current)? } else { node };
             return self.instance_on(clone, node, role, current);
         }
         self.sorted_nodes(resource, None)
@@ -109,7 +133,7 @@ impl Cluster<'_> {
         role: Option<Role>,
         current: bool,
     ) -> Option<ResourceId> {
-        self.rsc(clone).children.iter().copied().find(|instance| {
+        self.instances(clone).find(|instance| {
             let blocked = self.family(*instance).iter().any(|member| self.rsc(*member).blocked);
             !blocked
                 && role.is_none_or(|role| self.state_of(*instance, current) == role)

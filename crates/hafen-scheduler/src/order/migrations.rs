@@ -59,7 +59,7 @@ impl Cluster<'_> {
         more
     }
 
-    fn task_of(&self, end: &End) -> Option<(ResourceId, Task)> {
+    pub(super) fn task_of(&self, end: &End) -> Option<(ResourceId, Task)> {
         match end {
             End::Task(resource, task) => Some((*resource, *task)),
             End::Action(action) => {

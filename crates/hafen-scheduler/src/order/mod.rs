@@ -7,6 +7,7 @@ mod instances;
 mod migrations;
 mod ordered;
 mod probes;
+mod remote;
 mod resolve;
 mod update;
 
@@ -54,6 +55,10 @@ pub mod relation {
     pub(crate) const THEN_CANCELS_FIRST: u32 = 1 << 17;
     /// If first cannot run, then is done in its stead: it is no longer only said.
     pub(crate) const FIRST_ELSE_THEN: u32 = 1 << 18;
+    /// The scheduler's own, so that it may hold between a guest's machine and what runs inside.
+    pub(crate) const INTERNAL: u32 = 1 << 19;
+    /// Then is the probe of a connection, and first the start of its container. Void where the container only stops.
+    pub(crate) const AFTER_CONTAINER_START: u32 = 1 << 20;
 }
 
 /// One end of a relation.

@@ -27,10 +27,12 @@ impl Cluster<'_> {
         match variant {
             Variant::Primitive => self.update_alone(first, then, flags, kind),
             Variant::Group => self.update_group(first, then, resource, node, flags, kind),
-            Variant::Clone if self.can_interleave(first, then) => {
+            Variant::Clone | Variant::Bundle if self.can_interleave(first, then) => {
                 self.update_interleaved(first, then, node, kind)
             }
-            Variant::Clone => self.update_instances(first, then, resource, node, flags, kind),
+            Variant::Clone | Variant::Bundle => {
+                self.update_instances(first, then, resource, node, flags, kind)
+            }
         }
     }
 
@@ -65,8 +67,8 @@ impl Cluster<'_> {
     ) -> Changed {
         let mut changed = self.update_alone(first, then, flags, kind);
         let task = self.act(then).task;
-        for at in 0..self.rsc(clone).children.len() {
-            let instance = self.rsc(clone).children[at];
+        for at in 0.. {
+            let Some(instance) = self.instance_at(clone, at) else { break };
             let Some(part) = self.first_action(instance, task, node) else { continue };
             if !self.flags_of(part, node).runnable {
                 continue;

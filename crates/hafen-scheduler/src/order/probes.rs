@@ -29,6 +29,11 @@ impl Cluster<'_> {
             if then_resource.is_none_or(|then| then == first) {
                 continue;
             }
+            // The probe of what runs inside may wait for the container's next start.
+            let then_stops = self.task_of(&order.then).is_some_and(|(_, task)| task == Task::Stop);
+            if then_stops && self.rsc(first).container == then_resource {
+                continue;
+            }
             let mut flags = ORDERED | order.flags & (IF_FIRST_UNMIGRATABLE | IF_ON_SAME_NODE);
             if order.flags == IF_REQUIRED_ON_SAME_NODE || order.flags == IF_ON_SAME_NODE_OR_TARGET {
                 flags = order.flags;
@@ -173,10 +178,12 @@ impl Cluster<'_> {
         neighbour: Option<Option<ResourceId>>,
     ) -> bool {
         let (Some(whole), Some(part)) = (whole, self.act(next).resource) else { return false };
+        let is_part =
+            |resource: ResourceId| self.rsc(resource).parent.or(self.rsc(resource).bundle) == Some(whole);
         self.rsc(whole).variant != Variant::Primitive
-            && self.rsc(probed).parent != Some(whole)
+            && !is_part(probed)
             && self.rsc(part).variant != Variant::Clone
-            && self.rsc(part).parent == Some(whole)
+            && is_part(part)
             && neighbour.is_none_or(|neighbour| neighbour == Some(part))
     }
 }

@@ -1,7 +1,7 @@
 //! Making all actions agree with all relations: a worklist that runs until nothing changes.
 
 use super::relation::{
-    ASYMMETRIC, FIRST_ELSE_THEN, FIRST_IMPLIES_SAME_NODE_THEN, FIRST_IMPLIES_THEN,
+    AFTER_CONTAINER_START, ASYMMETRIC, FIRST_ELSE_THEN, FIRST_IMPLIES_SAME_NODE_THEN, FIRST_IMPLIES_THEN,
     FIRST_IMPLIES_THEN_GRAPHED, IF_ON_SAME_NODE, INTERMEDIATE_STOP, MIN_RUNNABLE, ORDERED,
     PROMOTED_THEN_IMPLIES_FIRST, THEN_CANCELS_FIRST, THEN_IMPLIES_FIRST, THEN_IMPLIES_FIRST_GRAPHED,
     UNMIGRATABLE_THEN_BLOCKS, UNRUNNABLE_FIRST_BLOCKS,
@@ -191,13 +191,23 @@ impl Cluster<'_> {
             return (Changed { first: false, then: fresh }, fresh);
         }
         let first_flags = self.flags_for_relation(first, then_node);
+        let mut flags = flags;
+        if flags & AFTER_CONTAINER_START != 0 {
+            let runs =
+                self.act(first).resource.is_some_and(|container| !self.rsc(container).running_on.is_empty());
+            if runs && !first_flags.runnable {
+                return (Changed::default(), true);
+            }
+            flags |= UNRUNNABLE_FIRST_BLOCKS;
+        }
         let mut changed = self.apply_relation(first, then, first_flags, flags);
         if flags & THEN_IMPLIES_FIRST_GRAPHED != 0
             && !self.act(first).shown
             && !self.flags_for_relation(then, first_node).optional
         {
             self.act_mut(first).shown = true;
-            changed.first = true;
+            // A bundle is not shown for a change of its clone that came up only here.
+            changed.first |= self.act(first).resource.is_none_or(|known| self.rsc(known).bundle.is_none());
         }
         (changed, false)
     }
@@ -223,7 +233,7 @@ impl Cluster<'_> {
             }
             at = self.rsc(parent).parent;
         }
-        false
+        self.bundle_of(resource) == Some(container)
     }
 
     fn place_of(&self, action: ActionId) -> Option<NodeIndex> {

@@ -1,0 +1,82 @@
+//! Fencing nodes without a cluster stack, and telling them of maintenance. A guest is fenced by stopping its machine.
+
+use crate::model::{ActionId, Cluster, NodeIndex, ResourceId, Task};
+use crate::order::relation::{FIRST_IMPLIES_THEN, ORDERED, UNRUNNABLE_FIRST_BLOCKS};
+
+impl Cluster<'_> {
+    /// Marks a node without a cluster stack for fencing.
+    pub(crate) fn mark_remote_unclean(&mut self, index: NodeIndex, reason: &str) {
+        let connection = self.node(index).link.connection;
+        if self.node(index).left_alone {
+            return;
+        }
+        if let Some(machine) = self.machine_of(index) {
+            if !self.rsc(machine).failed && self.rsc(machine).managed {
+                self.node_mut(index).link.needs_reset = true;
+                self.mark_failed(machine);
+            }
+            return;
+        }
+        // It was a guest, and its machine is gone from the configuration and from all histories.
+        let was_guest = |known: &ResourceId| {
+            self.rsc(*known).orphan && self.rsc(*known).element.attribute("container").is_some()
+        };
+        if let Some(connection) = connection.filter(was_guest) {
+            return self.mark_failed(connection);
+        }
+        let managed = connection.is_none_or(|connection| self.rsc(connection).managed);
+        let node = self.node_mut(index);
+        node.link.needs_reset |= managed;
+        node.unclean = true;
+        node.fence_reason.get_or_insert_with(|| reason.to_owned());
+        self.possible_fencing(index);
+    }
+
+    /// A resource counts as failed, and has to stop.
+    pub(crate) fn mark_failed(&mut self, resource: ResourceId) {
+        let known = self.rsc_mut(resource);
+        known.failed = true;
+        known.stop_on_fail = true;
+    }
+
+    /// The pseudo-action at which a guest is known to be off.
+    pub(super) fn fencing_of_guest(&mut self, guest: NodeIndex) -> Option<ActionId> {
+        let machine = self.machine_of(guest)?;
+        let comes_back = self.first_action(machine, Task::Start, None).is_some();
+        let fencing = self.fence_action(guest, if comes_back { "reboot" } else { "off" });
+        let known = self.act_mut(fencing);
+        (known.optional, known.pseudo, known.runnable) = (false, true, true);
+        self.give_reason(fencing, "guest is unclean", false);
+        let Some(stop) = self.first_action(machine, Task::Stop, None) else {
+            // The machine is known to be off already.
+            let connection = self.node(guest).link.connection;
+            if let Some(stop) =
+                connection.and_then(|connection| self.first_action(connection, Task::Stop, None))
+            {
+                self.order_actions(stop, fencing, ORDERED);
+            }
+            return Some(fencing);
+        };
+        let first = match self.act(stop).node.filter(|_| self.act(stop).pseudo) {
+            Some(host) => self.required_fencing(host),
+            None => stop,
+        };
+        self.order_actions(first, fencing, UNRUNNABLE_FIRST_BLOCKS | FIRST_IMPLIES_THEN);
+        Some(fencing)
+    }
+
+    /// The nodes without a cluster stack that have to be told that their maintenance begins or ends.
+    pub(crate) fn maintenance_changes(&self) -> Vec<(String, bool)> {
+        let changed =
+            self.nodes.iter().filter(|node| node.remote && node.maintenance != node.link.knows_maintenance);
+        changed.map(|node| (node.id.clone(), node.maintenance)).collect()
+    }
+
+    pub(crate) fn create_maintenance_update(&mut self) {
+        if self.decides_remote && !self.maintenance_changes().is_empty() {
+            let update = self.free_action(Task::MaintenanceNodes, "maintenance_nodes", None, true);
+            let known = self.act_mut(update);
+            (known.pseudo, known.shown) = (true, true);
+        }
+    }
+}

@@ -1,0 +1,89 @@
+//! Where connections, and what runs inside of something else, may be.
+
+use crate::ledger::Cause;
+use crate::model::{Cluster, NodeIndex, ResourceId, Role};
+use crate::score::INFINITY;
+
+/// How much the connection to a container prefers the container's host. It cannot be there when that is a remote node.
+const NEAR_CONTAINER_SCORE: i32 = 10_000;
+
+impl Cluster<'_> {
+    /// Binds a resource to what it runs inside of, and keeps what needs the cluster stack from nodes without one.
+    pub(super) fn add_container_colocations(&mut self, resource: ResourceId) {
+        let known = self.rsc(resource);
+        if !known.managed {
+            return;
+        }
+        let (is_connection, needs_member) =
+            (known.is_connection(), known.is_connection() || known.stonith_device);
+        if let Some(container) = known.container {
+            let nests = is_connection && known.bundle.is_some();
+            if is_connection && !nests {
+                self.keep_from_remote_nodes(container);
+            }
+            match self.node_inside_container(resource) {
+                Some(inside) => {
+                    for node in self.node_indices().filter(|node| *node != inside) {
+                        self.set_score(resource, node, -INFINITY, Cause::RemoteNode);
+                    }
+                }
+                None => {
+                    let score = if nests { NEAR_CONTAINER_SCORE } else { INFINITY };
+                    self.add_internal_colocation(
+                        "#resource-with-container",
+                        resource,
+                        container,
+                        score,
+                        true,
+                    );
+                }
+            }
+        }
+        if needs_member {
+            self.keep_from_remote_nodes(resource);
+        }
+    }
+
+    fn keep_from_remote_nodes(&mut self, resource: ResourceId) {
+        for node in self.node_indices() {
+            if self.node(node).link.connection.is_some() {
+                self.set_score(resource, node, -INFINITY, Cause::RemoteNode);
+            }
+        }
+    }
+
+    /// The node that a resource runs on because its meta attribute `container` names that node's connection or machine.
+    pub(crate) fn node_inside_container(&self, resource: ResourceId) -> Option<NodeIndex> {
+        let known = self.rsc(resource);
+        let container = known.container.filter(|_| !known.is_connection())?;
+        self.rsc(container).connects.or_else(|| self.guest_in(container))
+    }
+
+    /// The guest node that a machine is.
+    pub(crate) fn guest_in(&self, machine: ResourceId) -> Option<NodeIndex> {
+        self.rsc(machine).fillers.iter().find_map(|filler| self.rsc(*filler).connects)
+    }
+
+    /// Connections come first: they decide which nodes there are for all else.
+    pub(super) fn assign_connections(&mut self) {
+        for resource in self.top.clone() {
+            if self.rsc(resource).connects.is_some() {
+                self.assign(resource, self.rsc(resource).migration_target, true, 0);
+            }
+        }
+    }
+
+    /// A node is counted on when its connection has a place, and leaves when it has none.
+    pub(super) fn follow_connection(&mut self, connection: ResourceId) {
+        let known = self.rsc(connection);
+        let Some(node) = known.connects.filter(|_| self.decides_remote) else { return };
+        let will_run = known.assigned_to.is_some() && known.next_role != Role::Stopped;
+        let node = self.node_mut(node);
+        if will_run {
+            node.online = true;
+            node.unclean &= !node.unseen;
+        } else {
+            node.shutdown = true;
+        }
+    }
+}
