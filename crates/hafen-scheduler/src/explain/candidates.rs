@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::Edit;
+use super::{DRBD_FENCE, Edit};
 use crate::input::status::base_name;
 use crate::ledger::{Change, Ledger, Reason};
 use crate::model::{Cluster, NodeIndex, ResourceId, Role, Task, Variant};
@@ -117,6 +117,8 @@ pub(super) fn from_ledger(
         let elsewhere = host.is_some_and(|host| entry.node != host);
         let remove = |kind| Edit::Remove { id: entry.source.clone(), kind };
         let edit = match &entry.reason {
+            // Without it an outdated copy would be promoted, and newer data lost.
+            _ if entry.source.starts_with(DRBD_FENCE) => continue,
             Reason::Location => remove("location constraint"),
             Reason::PromotionScore if !entry.source.is_empty() => remove("location constraint"),
             Reason::ColocatedWith { .. } | Reason::Wish { .. } => remove("colocation constraint"),

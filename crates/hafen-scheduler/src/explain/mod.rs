@@ -23,6 +23,9 @@ pub use edit::Edit;
 pub use variations::{Counterfactual, RUNS_MAXIMUM};
 pub use words::names;
 
+/// How the id of the constraint begins that DRBD's `crm-fence-peer` sets against an outdated copy.
+const DRBD_FENCE: &str = "drbd-fence-by-handler";
+
 /// How many primitives (members, instances) one explanation tells about.
 pub const PARTS_MAXIMUM: usize = 64;
 

@@ -364,7 +364,7 @@ impl Cluster<'_> {
             &cause.reason
         };
         let mut because = vec![format!("No instance is promoted. On {}: {why}.", here.host)];
-        if cause.source.starts_with("drbd-fence-by-handler") {
+        if cause.source.starts_with(super::DRBD_FENCE) {
             because.push(
                 "DRBD has set that constraint because this copy is outdated. Leave it there.".to_owned(),
             );
