@@ -170,7 +170,8 @@ impl Cluster {
             wish.hypervisor.unwrap_or(if has(Hypervisor::Xl) { Hypervisor::Xl } else { Hypervisor::Kvm });
         if hypervisor == Hypervisor::Xl && has(Hypervisor::LibvirtXen) {
             return refuse(
-                "libvirt manages Xen here. Create the guest with virt-install, then run `hafen vm import`",
+                "libvirt manages Xen here. Create the guest with virt-install, then run `hafen vm import`. \
+                 To use xl instead, remove the package libvirt-daemon-driver-xen",
             );
         }
         let has_hardware = change
