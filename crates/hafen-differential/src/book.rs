@@ -1,10 +1,14 @@
 //! CIBs for measuring: the pattern of a cluster for virtual machines. Each machine is a Xen domain on a volume group of
 //! its own, and the volume groups need clustered LVM, which needs the lock manager, on every host.
 
+mod remote;
+
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use hafen_scheduler::parameters_digest;
+
+pub use remote::remote_cib;
 
 /// What a cluster is doing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,24 +61,11 @@ struct Book {
 /// The CIB of a cluster of so many hosts and machines.
 #[must_use]
 pub fn cib(hosts: usize, machines: usize, state: State) -> String {
-    let mut book = Book { text: String::new(), hosts, state, calls: 0 };
-    book.add(
-        "<cib crm_feature_set=\"3.20.0\" validate-with=\"pacemaker-4.0\" epoch=\"1\" num_updates=\"0\" \
-         admin_epoch=\"0\" have-quorum=\"1\" dc-uuid=\"2\" execution-date=\"1764000000\"><configuration><crm_config>\
-         <cluster_property_set id=\"options\"><nvpair id=\"options-fencing\" name=\"stonith-enabled\" value=\"true\"/>\
-         </cluster_property_set></crm_config>\n<nodes>\n",
-    );
-    for host in 1..=hosts {
-        let _ = writeln!(book.text, "<node id=\"{host}\" uname=\"host{host}\"/>");
-    }
-    book.add("</nodes>\n<resources>\n");
+    let mut book = Book::begin(hosts, state);
     book.resources(machines);
     book.add("</resources>\n<constraints>\n");
     book.constraints(machines);
-    book.add(
-        "</constraints><rsc_defaults><meta_attributes id=\"defaults\"><nvpair id=\"defaults-stickiness\" \
-         name=\"resource-stickiness\" value=\"100\"/></meta_attributes></rsc_defaults></configuration>\n<status>\n",
-    );
+    book.begin_status();
     for host in 1..=hosts {
         book.host(host, machines);
     }
@@ -83,6 +74,29 @@ pub fn cib(hosts: usize, machines: usize, state: State) -> String {
 }
 
 impl Book {
+    /// All that comes before the resources.
+    fn begin(hosts: usize, state: State) -> Book {
+        let mut book = Book { text: String::new(), hosts, state, calls: 0 };
+        book.add(
+        "<cib crm_feature_set=\"3.20.0\" validate-with=\"pacemaker-4.0\" epoch=\"1\" num_updates=\"0\" \
+         admin_epoch=\"0\" have-quorum=\"1\" dc-uuid=\"2\" execution-date=\"1764000000\"><configuration><crm_config>\
+         <cluster_property_set id=\"options\"><nvpair id=\"options-fencing\" name=\"stonith-enabled\" value=\"true\"/>\
+         </cluster_property_set></crm_config>\n<nodes>\n",
+    );
+        for host in 1..=hosts {
+            let _ = writeln!(book.text, "<node id=\"{host}\" uname=\"host{host}\"/>");
+        }
+        book.add("</nodes>\n<resources>\n");
+        book
+    }
+
+    fn begin_status(&mut self) {
+        self.add(
+        "</constraints><rsc_defaults><meta_attributes id=\"defaults\"><nvpair id=\"defaults-stickiness\" \
+         name=\"resource-stickiness\" value=\"100\"/></meta_attributes></rsc_defaults></configuration>\n<status>\n",
+    );
+    }
+
     fn add(&mut self, text: &str) {
         self.text.push_str(text);
     }
@@ -161,7 +175,7 @@ impl Book {
         );
     }
 
-    fn host(&mut self, host: usize, machines: usize) {
+    fn begin_host(&mut self, host: usize) {
         let lost = self.state == State::Failed && host == 1;
         let [member, peer, join] =
             if lost { ["false", "offline", "down"] } else { ["true", "online", "member"] };
@@ -170,6 +184,10 @@ impl Book {
             "<node_state id=\"{host}\" uname=\"host{host}\" in_ccm=\"{member}\" crmd=\"{peer}\" join=\"{join}\" \
              expected=\"member\"><lrm id=\"{host}\"><lrm_resources>"
         );
+    }
+
+    fn host(&mut self, host: usize, machines: usize) {
+        self.begin_host(host);
         if self.state != State::Stopped {
             for other in 1..=self.hosts {
                 let here = self.is_home(other, host);

@@ -78,7 +78,7 @@ pub fn plan(text: &str) -> Result<f64, String> {
     let mut best = f64::INFINITY;
     for _ in 0..TRIES {
         let began = spent_s()?;
-        let planned = report(&cib, 1_764_000_000, Options::default()).plan;
+        let planned = report(&cib, 1_764_000_000, Options { remote_nodes: true, ..Options::default() }).plan;
         best = best.min(spent_s()? - began);
         drop(planned);
     }

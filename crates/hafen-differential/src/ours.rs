@@ -17,7 +17,9 @@ pub fn ask(source: &str) -> Result<Answer, String> {
     let cib = Cib::parse(source).map_err(|error| error.to_string())?;
     let now = cib.root().attribute("execution-date").and_then(|text| text.parse().ok());
     let now = now.unwrap_or_else(|| u64::try_from(NOW).unwrap_or(0));
-    let run = || report(&cib, now, Options { sanitized: true, scores: true, ..Options::default() });
+    let run = || {
+        report(&cib, now, Options { sanitized: true, scores: true, remote_nodes: true, ..Options::default() })
+    };
     let report =
         std::panic::catch_unwind(std::panic::AssertUnwindSafe(run)).map_err(|_| "panicked".to_owned())?;
     let rows: Vec<_> = report.scores.iter().map(score_text).collect();

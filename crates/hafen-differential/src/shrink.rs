@@ -245,6 +245,13 @@ fn natural(cib: &Tree) -> bool {
             unique.extend(inner);
         }
     }
+    for bundle in cib
+        .all("bundle")
+        .into_iter()
+        .filter(|bundle| bundle.children.iter().any(|part| part.attribute("promoted-max").is_some()))
+    {
+        promotable.extend(bundle.all("primitive").iter().filter_map(|tree| tree.attribute("id")));
+    }
     let configured: Vec<&str> = cib.all("primitive").iter().filter_map(|tree| tree.attribute("id")).collect();
     cib.all("lrm_resources").iter().all(|records| {
         let base = |record: &Tree| {
@@ -270,7 +277,7 @@ fn whole(cib: &Tree) -> bool {
     let mut known: Vec<&str> = Vec::new();
     let mut open: Vec<&Tree> = cib.all("resources");
     while let Some(tree) = open.pop() {
-        if matches!(tree.name.as_str(), "primitive" | "group" | "clone" | "template") {
+        if matches!(tree.name.as_str(), "primitive" | "group" | "clone" | "bundle" | "template") {
             known.extend(tree.attribute("id"));
         }
         open.extend(&tree.children);
@@ -298,8 +305,9 @@ fn whole(cib: &Tree) -> bool {
 fn remove_all(tree: &mut Tree, id: &str) {
     let names = ["rsc", "with-rsc", "first", "then", "uname"];
     tree.children.retain(|child| {
-        let own =
-            child.attribute("id").is_some_and(|known| known == id || known.starts_with(&format!("{id}:")));
+        // Instances of a clone, and the parts of a bundle, begin with its id.
+        let rest = child.attribute("id").and_then(|known| known.strip_prefix(id));
+        let own = rest.is_some_and(|rest| rest.is_empty() || rest.starts_with([':', '-']));
         let own = own && child.name != "lrm" && child.name != "transient_attributes";
         !own && !names.iter().any(|name| child.says(name, id))
     });
@@ -351,7 +359,10 @@ fn valid(tree: &Tree) -> bool {
         "fencing-level" => has(&["index", "devices"]) && (has(&["target"]) || has(&["target-pattern"])),
         "lrm_rsc_op" => has(&["operation", "interval", "transition-key", "call-id", "rc-code", "op-status"]),
         "lrm_resource" => has(&["class", "type"]) && (!tree.says("class", "ocf") || has(&["provider"])),
-        "node_state" => has(&["in_ccm", "crmd", "join", "expected"]),
+        "bundle" => holds(&["podman"]) && holds(&["network"]),
+        "podman" => has(&["image"]),
+        "network" => has(&["control-port"]) || has(&["ip-range-start"]),
+        "node_state" => has(&["remote_node"]) || has(&["in_ccm", "crmd", "join", "expected"]),
         _ => true,
     };
     fine && tree.children.iter().all(valid)

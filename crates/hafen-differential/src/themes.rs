@@ -90,6 +90,9 @@ themes! {
     PendingTimeout "node-pending-timeout" "node-pending-timeout",
     Standby "standby" "standby",
     Shutdown "shutdown" "a node leaves",
+    RemoteNodes "remote" "remote nodes",
+    GuestNodes "remote" "guest nodes",
+    Bundles "remote" "bundles",
 }
 
 struct Look<'a> {
@@ -196,6 +199,9 @@ impl<'a> Look<'a> {
         self.note(Theme::Promotable, self.has("promotable", &["true"]));
         let primitives = self.cib.all("primitive");
         self.note(Theme::Templates, primitives.iter().any(|tree| tree.attribute("template").is_some()));
+        self.note(Theme::RemoteNodes, primitives.iter().any(|tree| tree.says("type", "remote")));
+        self.note(Theme::GuestNodes, !self.pairs("remote-node").is_empty());
+        self.note(Theme::Bundles, !self.cib.all("bundle").is_empty());
         self.note(Theme::Tags, !self.cib.all("tag").is_empty());
         self.note(Theme::Utilization, !self.cib.all("utilization").is_empty());
         let strategies = ["utilization", "balanced", "minimal"];

@@ -50,7 +50,7 @@ fn synapse(plan: &Plan, text: &mut String, number: usize, action: &Action) {
         let _ = write!(text, " priority=\"{}\"", action.priority);
     }
     text.push_str(">\n    <action_set>\n      ");
-    element(text, action, true);
+    element(text, action, Some(plan));
     text.push_str("    </action_set>\n");
     if action.inputs.is_empty() {
         text.push_str("    <inputs/>\n");
@@ -59,7 +59,7 @@ fn synapse(plan: &Plan, text: &mut String, number: usize, action: &Action) {
         for input in &action.inputs {
             if let Some(input) = plan.action(*input).or_else(|| outside(plan, *input)) {
                 text.push_str("      <trigger>\n        ");
-                element(text, input, false);
+                element(text, input, None);
                 text.push_str("      </trigger>\n");
             }
         }
@@ -68,7 +68,8 @@ fn synapse(plan: &Plan, text: &mut String, number: usize, action: &Action) {
     text.push_str("  </synapse>\n");
 }
 
-fn element(text: &mut String, action: &Action, whole: bool) {
+/// An action with all that its plan says of it; without the plan, as an input names it.
+fn element(text: &mut String, action: &Action, plan: Option<&Plan>) {
     let (tag, resource) = match &action.kind {
         ActionKind::Resource { resource, .. } => ("rsc_op", Some(resource)),
         ActionKind::Pseudo { .. } => ("pseudo_event", None),
@@ -88,10 +89,10 @@ fn element(text: &mut String, action: &Action, whole: bool) {
     if let Some(router) = &action.router {
         attribute(text, "router_node", &router.uname);
     }
-    if !whole {
+    let Some(plan) = plan else {
         text.push_str("/>\n");
         return;
-    }
+    };
     text.push_str(">\n");
     if let Some(resource) = resource {
         primitive(text, resource);
@@ -110,14 +111,12 @@ fn element(text: &mut String, action: &Action, whole: bool) {
         }
         text.push_str("        </downed>\n");
     }
-    if let ActionKind::Cluster { maintenance, .. } = &action.kind
-        && !maintenance.is_empty()
-    {
+    if action.task() == "maintenance_nodes" {
         text.push_str("        <maintenance>\n");
-        for (node, value) in maintenance {
+        for (node, value) in &plan.maintenance {
             text.push_str("          <node");
             attribute(text, "id", node);
-            attribute(text, "maintenance", if *value { "1" } else { "0" });
+            attribute(text, "node_in_maintenance", if *value { "1" } else { "0" });
             text.push_str("/>\n");
         }
         text.push_str("        </maintenance>\n");

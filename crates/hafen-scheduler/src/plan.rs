@@ -27,6 +27,8 @@ pub struct Plan {
     pub have_quorum: bool,
     /// Whether it stops what it runs because it has none.
     pub stops_all: bool,
+    /// The ids of the nodes that the pseudo-action `maintenance_nodes` tells, and whether each is in maintenance now.
+    pub maintenance: Vec<(String, bool)>,
     /// The attributes of the graph's root element.
     pub parameters: GraphParameters,
     /// Problems of the configuration, worded for its administrator.
@@ -127,7 +129,7 @@ pub enum ActionKind {
         /// Its key.
         operation_key: String,
     },
-    /// Something that the controller does itself: `clear_failcount`, `lrm_delete`, `maintenance_nodes`, `do_shutdown`.
+    /// Something that the controller does itself: `clear_failcount`, `lrm_delete`, `do_shutdown`.
     Cluster {
         /// The task.
         task: String,
@@ -135,8 +137,6 @@ pub enum ActionKind {
         operation_key: String,
         /// The resource it is about, where it is about one.
         resource: Option<Arc<ResourceRef>>,
-        /// Children of a `maintenance` element: node ids whose maintenance mode changes, with its new value.
-        maintenance: Vec<(String, bool)>,
     },
     /// Fencing; `Action::node` is the target too.
     Fence {

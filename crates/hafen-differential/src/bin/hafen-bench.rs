@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use hafen_differential::book::{State, cib};
+use hafen_differential::book::{State, cib, remote_cib};
 use hafen_differential::measure::{self, Cost};
 use hafen_differential::oracle::Oracle;
 use hafen_differential::shell;
@@ -24,6 +24,8 @@ struct Arguments {
 enum Task {
     /// Ours and the oracle's crm_simulate side by side: processor seconds and memory, and the ratios.
     Scheduler(Scheduler),
+    /// Processor seconds of one decision for 32 hosts with 200 remote nodes.
+    Remote,
     /// Write the CIB of so many hosts and machines.
     Cib {
         /// How many hosts.
@@ -75,6 +77,11 @@ fn main() -> ExitCode {
             print!("{}", cib(hosts, machines, state));
             Ok(())
         }
+        Task::Remote => State::ALL.into_iter().try_for_each(|state| {
+            let seconds = measure::plan(&remote_cib(32, 200, state)).map_err(io::Error::other)?;
+            println!("{:<8} {seconds:.2} s", state.name());
+            Ok(())
+        }),
         Task::Simulate { words } => return ExitCode::from(shell::run(words.into_iter())),
         Task::Scheduler(scheduler) => Bench::new(&scheduler).and_then(|bench| bench.run(&scheduler)),
     };

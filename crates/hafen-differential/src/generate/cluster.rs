@@ -121,10 +121,11 @@ impl World {
             let id = (number + 1).to_string();
             let fate = self.fate();
             let tree = Tree::new("node").with("id", &id).with("uname", &name);
-            self.nodes.push(Node { id, name, fate, leaving: false, transient: Vec::new() });
+            self.nodes.push(Node { id, name, fate, link: None, leaving: false, transient: Vec::new() });
             let tree = self.node_details(tree, capacity);
             list.children.push(tree);
         }
+        self.make_remote_nodes(&mut list, capacity);
         list
     }
 
@@ -148,7 +149,7 @@ impl World {
         ])
     }
 
-    fn node_details(&mut self, mut tree: Tree, capacity: bool) -> Tree {
+    pub(super) fn node_details(&mut self, mut tree: Tree, capacity: bool) -> Tree {
         let mut pairs: Pairs = Vec::new();
         if self.on(Theme::Standby, 20) && self.dice.chance(500) {
             pairs.push(("standby", self.dice.pick(&["on", "true", "off"]).to_owned()));

@@ -33,8 +33,8 @@ impl World {
         status
     }
 
-    fn node_state(&mut self, host: usize, entries: &[Entry]) -> Tree {
-        let known: Node = self.nodes[host].clone();
+    /// The `node_state` of a member, still empty.
+    fn member_state(&mut self, known: &Node) -> Tree {
         let stamps = self.dice.chance(if self.wished(Theme::PendingTimeout) { 700 } else { 200 });
         let since = NOW - self.dice.pick(&[30, 300, 5000]);
         let on = |word: &str| if stamps { since.to_string() } else { word.to_owned() };
@@ -55,7 +55,13 @@ impl World {
             Fate::Off | Fate::Unseen => ("down", "down"),
             Fate::Pending => ("down", self.dice.pick(&["down", "member", "member"])),
         };
-        tree = tree.with("join", join).with("expected", expected);
+        tree.with("join", join).with("expected", expected)
+    }
+
+    fn node_state(&mut self, host: usize, entries: &[Entry]) -> Tree {
+        let known: Node = self.nodes[host].clone();
+        let mut tree =
+            if known.link.is_some() { self.linked_state(&known) } else { self.member_state(&known) };
         self.make_transient(host);
         let mut records = Tree::new("lrm_resources");
         for entry in entries.iter().filter(|entry| entry.host == host && entry.state != State::Absent) {

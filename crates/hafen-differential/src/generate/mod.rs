@@ -6,6 +6,7 @@ mod constraints;
 mod history;
 mod past;
 mod pen;
+mod remote;
 mod resources;
 mod rules;
 
@@ -17,6 +18,9 @@ use crate::tree::Tree;
 
 /// The time of all CIBs, seconds since 1970.
 pub const NOW: i64 = 1_700_000_000;
+
+/// In how many of 1,000 CIBs there are remote nodes; likewise guest nodes, and bundles.
+const REMOTE_PER_MILLE: usize = 65;
 
 /// What becomes of a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,12 +45,21 @@ impl Fate {
     }
 }
 
+/// How a node without a cluster stack is reached.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Link {
+    Remote,
+    Guest,
+    Bundle,
+}
+
 /// A host.
 #[derive(Clone, Debug)]
 struct Node {
     id: String,
     name: String,
     fate: Fate,
+    link: Option<Link>,
     /// It has been asked to leave.
     leaving: bool,
     /// Transient attributes.
@@ -87,6 +100,8 @@ struct Top {
     max: Option<usize>,
     promoted_max: usize,
     device: bool,
+    /// Its past is that of its stacks.
+    has_stacks: bool,
 }
 
 /// What is being made.
@@ -97,6 +112,7 @@ struct World {
     nodes: Vec<Node>,
     primitives: Vec<Primitive>,
     tops: Vec<Top>,
+    stacks: Vec<remote::Stack>,
     /// Tags with what they are on.
     tags: Vec<(String, Vec<String>)>,
     /// Whether there is a template that constraints can name.
@@ -109,7 +125,11 @@ struct World {
 #[must_use]
 pub fn generate(seed: u64) -> Tree {
     let mut dice = Dice::new(seed);
-    let wishes = (0..dice.within(2, 7)).map(|_| dice.pick(THEMES)).collect();
+    let (remote, plain): (Vec<Theme>, Vec<Theme>) = THEMES.iter().partition(|theme| theme.area() == "remote");
+    let mut wishes: BTreeSet<Theme> = (0..dice.within(2, 7)).map(|_| dice.pick(&plain)).collect();
+    // These come only when they are wished for, so they have a share of their own.
+    let mut other = Dice::new(!seed);
+    wishes.extend(remote.into_iter().filter(|_| other.chance(REMOTE_PER_MILLE)));
     let mut world = World {
         dice,
         wishes,
@@ -117,6 +137,7 @@ pub fn generate(seed: u64) -> Tree {
         nodes: Vec::new(),
         primitives: Vec::new(),
         tops: Vec::new(),
+        stacks: Vec::new(),
         tags: Vec::new(),
         has_template: false,
         tickets: Vec::new(),
@@ -170,7 +191,7 @@ impl World {
         configuration.children.extend(self.make_defaults());
         let status = self.make_status();
         let schema = if self.dice.chance(100) { "pacemaker-3.10" } else { "pacemaker-4.0" };
-        let coordinator = self.nodes.iter().find(|node| node.fate == Fate::Online);
+        let coordinator = self.nodes.iter().find(|node| node.fate == Fate::Online && node.link.is_none());
         let coordinator = coordinator.map_or_else(String::new, |node| node.id.clone());
         Tree::new("cib")
             .with("crm_feature_set", "3.20.0")

@@ -1,6 +1,6 @@
 //! What each host has done with each resource.
 
-use super::{Fate, Top, World};
+use super::{Fate, Link, Top, World};
 use crate::themes::Theme;
 
 /// Where a resource stands at a host.
@@ -67,17 +67,22 @@ impl World {
         // A host that has just come knows nothing.
         let fresh = if self.wished(Theme::Probes) { 300 } else { 30 };
         hosts.retain(|_| !self.dice.chance(fresh));
+        hosts.retain(|host| self.nodes[*host].link != Some(Link::Bundle));
+        let members: Vec<usize> =
+            hosts.iter().copied().filter(|host| self.nodes[*host].link.is_none()).collect();
         let mut entries = Vec::new();
-        for top in self.tops.clone() {
+        self.place_stacks(&members, &mut entries);
+        for top in self.tops.clone().into_iter().filter(|top| !top.has_stacks) {
+            let hosts = if top.device { &members } else { &hosts };
             let unknown = if self.wished(Theme::Probes) { 200 } else { 20 };
             if hosts.is_empty() || self.dice.chance(unknown) {
                 continue;
             }
-            self.place(&top, &hosts, phase, &mut entries);
+            self.place(&top, hosts, phase, &mut entries);
         }
         self.orphans(&hosts, &mut entries);
         self.off_hosts(&mut entries);
-        self.troubles(&mut entries, &hosts);
+        self.troubles(&mut entries, &members);
         entries
     }
 
@@ -132,7 +137,7 @@ impl World {
         }
     }
 
-    fn state(&mut self, here: bool, promoted: bool) -> State {
+    pub(super) fn state(&mut self, here: bool, promoted: bool) -> State {
         match (here, promoted) {
             (false, _) if self.dice.chance(150) => State::Stopped,
             (false, _) if self.dice.chance(10) => State::Absent,
@@ -168,10 +173,13 @@ impl World {
     fn off_hosts(&mut self, entries: &mut Vec<Entry>) {
         for host in 0..self.nodes.len() {
             let keeps = if self.wished(Theme::ShutdownLocks) { 900 } else { 400 };
-            if self.nodes[host].fate != Fate::Off || !self.dice.chance(keeps) {
+            if self.nodes[host].fate != Fate::Off
+                || self.nodes[host].link.is_some()
+                || !self.dice.chance(keeps)
+            {
                 continue;
             }
-            for top in self.tops.clone().into_iter().filter(|top| !top.unique) {
+            for top in self.tops.clone().into_iter().filter(|top| !top.unique && !top.has_stacks) {
                 for member in &top.members {
                     let state = if self.dice.chance(500) { State::Stopped } else { State::Probed(7) };
                     entries.push(Entry {

@@ -62,6 +62,9 @@ impl World {
         for kind in kinds {
             made.push(self.resource(kind));
         }
+        for tree in self.make_remote_resources() {
+            made.insert(self.dice.below(made.len() + 1), tree);
+        }
         if let Some(template) = template {
             for primitive in made.iter_mut().flat_map(|tree| primitives_of(tree)) {
                 if primitive.says("type", "Dummy") && self.dice.chance(700) {
@@ -203,7 +206,7 @@ impl World {
     }
 
     /// Meta-attributes that any resource can have.
-    fn common_meta(&mut self, promotable: bool) -> Vec<(&'static str, String)> {
+    pub(super) fn common_meta(&mut self, promotable: bool) -> Vec<(&'static str, String)> {
         let mut pairs: Vec<(&'static str, String)> = Vec::new();
         let roles: &[&str] = if promotable {
             &["Started", "Stopped", "Unpromoted", "Promoted", "Slave", "Master"]
@@ -243,7 +246,7 @@ impl World {
         pairs
     }
 
-    fn primitive(&mut self, top: &mut Top, agent: Option<Agent>) -> Tree {
+    pub(super) fn primitive(&mut self, top: &mut Top, agent: Option<Agent>) -> Tree {
         let (class, provider, kind) = agent.unwrap_or_else(|| self.dice.weighted(&AGENTS));
         let number = self.primitives.len() + 1;
         let id = if top.device { format!("fence{number}") } else { format!("rsc{number}") };

@@ -277,7 +277,6 @@ fn the_controllers_own_actions_become_orders() {
             task: task.into(),
             operation_key: format!("a_b_{task}_0"),
             resource: Some(resource),
-            maintenance: Vec::new(),
         };
         action(id, kind, Some(node(2)), &[])
     };

@@ -74,7 +74,7 @@ fn profile(arguments: &Arguments, folder: &str, shell: &mut dyn Shell, out: &mut
         let now = now(arguments, &cib, shell.now());
         let start = shell.processor_seconds();
         for _ in 0..arguments.repeat.max(1) {
-            let options = options(arguments);
+            let options = options(arguments, false);
             let _ = report(&cib, now, options);
         }
         let spent = format!("{:.2}", (shell.processor_seconds() - start).max(0.0));
@@ -85,10 +85,11 @@ fn profile(arguments: &Arguments, folder: &str, shell: &mut dyn Shell, out: &mut
     exit::OK
 }
 
-fn options(arguments: &Arguments) -> Options {
+/// A running cluster is planned for as it plans itself: it leaves remote nodes, guest nodes and bundles alone.
+fn options(arguments: &Arguments, is_running: bool) -> Options {
     Options {
         sanitized: true,
-        remote_nodes: true,
+        remote_nodes: !is_running,
         scores: arguments.show_scores,
         utilization: arguments.show_utilization,
         ..Options::default()
@@ -120,6 +121,7 @@ fn simulate(arguments: &Arguments, shell: &mut dyn Shell, out: &mut Out) -> u8 {
         Source::Live => shell.live_file(),
         Source::StandardInput => None,
     };
+    let options = options(arguments, arguments.source == Source::Live && in_place.is_none());
     let target = in_place.filter(|_| arguments.in_place).or_else(|| arguments.save_output.clone());
     let target = target.as_deref();
     if let Some(target) = target
@@ -128,7 +130,7 @@ fn simulate(arguments: &Arguments, shell: &mut dyn Shell, out: &mut Out) -> u8 {
         shell.complain(&format!("crm_simulate: Could not create '{target}': {error}"));
         return exit::NO_SUCH_OBJECT;
     }
-    let status = Flow { arguments, shell, out }.run(&mut cib);
+    let status = Flow { arguments, options, shell, out }.run(&mut cib);
     if let Some(target) = target
         && let Err(error) = shell.write(target, &cib.to_xml())
     {
@@ -140,6 +142,7 @@ fn simulate(arguments: &Arguments, shell: &mut dyn Shell, out: &mut Out) -> u8 {
 
 struct Flow<'a> {
     arguments: &'a Arguments,
+    options: Options,
     shell: &'a mut dyn Shell,
     out: &'a mut Out,
 }
@@ -158,7 +161,7 @@ impl Flow<'_> {
         self.say_date(cib, now);
         let injecting = !self.arguments.injections.is_empty();
         let planned = {
-            let run = Run::of(cib, now, options(self.arguments));
+            let run = Run::of(cib, now, self.options);
             self.say_status(run.cluster(), false);
             if injecting {
                 Err(KnownAgents::of(&self.arguments.injections, run.cluster()))
@@ -172,7 +175,7 @@ impl Flow<'_> {
             Err(agents) => {
                 self.inject(&agents, cib, clock)?;
                 self.say_date(cib, now);
-                let run = Run::of(cib, now, options(self.arguments));
+                let run = Run::of(cib, now, self.options);
                 self.save_input(cib)?;
                 self.plan(run, now)?
             }
@@ -186,7 +189,7 @@ impl Flow<'_> {
         if !self.is_silent() {
             self.say_date(cib, now);
             self.out.spacer();
-            self.say_status(Run::of(cib, now, options(self.arguments)).cluster(), true);
+            self.say_status(Run::of(cib, now, self.options).cluster(), true);
         }
         Ok(if played { exit::OK } else { exit::ERROR })
     }
@@ -272,6 +275,10 @@ impl Flow<'_> {
         }
         let plan = run.plan();
         let cluster = run.cluster();
+        for line in cluster.left_alone_lines() {
+            // In the form of Pacemaker's own log lines, which scripts know how to skip.
+            self.shell.complain(&format!("(crm_simulate) \twarning: {line}"));
+        }
         self.say_scores(cluster);
         if self.arguments.verbose > 0 {
             for warning in &plan.warnings {
@@ -417,7 +424,9 @@ pub fn run(arguments: &Arguments, cib: &Cib, now: u64) -> Outcome {
     let mut out = Out::new(arguments.format().unwrap_or_default(), arguments.quiet, &arguments.request);
     let mut outcome = Outcome { complaints, ..Outcome::default() };
     let mut shell = Memory { outcome: &mut outcome, now };
-    let status = Flow { arguments: &arguments, shell: &mut shell, out: &mut out }.run(&mut cib);
+    let status =
+        Flow { arguments: &arguments, options: options(&arguments, false), shell: &mut shell, out: &mut out }
+            .run(&mut cib);
     outcome.status = status;
     outcome.text = out.finish(status);
     outcome.output = cib.to_xml();

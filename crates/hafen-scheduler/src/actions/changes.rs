@@ -80,6 +80,12 @@ impl<'a> Cluster<'a> {
             return;
         }
         let active = known.running_on.contains(&node);
+        if self.connects_by_host(resource) {
+            let mut records = record::sorted(history).into_iter();
+            if records.any(|failure| self.failed_with_other_parameters(resource, node, &failure)) {
+                self.forget_failures(resource, node);
+            }
+        }
         if self.agent_changed(resource, history) {
             self.unfence_for(resource, Some(node), "Device definition changed");
             if active {

@@ -153,6 +153,9 @@ impl<'a> Cluster<'a> {
             ("stop_uname".to_owned(), self.node(node).uname.clone()),
         ]));
         let census = Census::default();
+        if self.rsc(resource).bundle.is_some() {
+            self.inform_changes(resource, &environment);
+        }
         let top = self.top_of(resource);
         for member in self.family(top) {
             if self.rsc(member).variant == Variant::Primitive {

@@ -16,7 +16,9 @@ impl<'a> Cluster<'a> {
         }
         let mut exclusive = vec![false; self.resources.len()];
         for location in &self.locations {
-            exclusive[location.resource.0 as usize] |= location.discovery == Discovery::Exclusive;
+            // A bundle's constraint reaches its parts only through the nodes that it names.
+            let counts = !location.nodes.is_empty() || self.rsc(location.resource).variant != Variant::Bundle;
+            exclusive[location.resource.0 as usize] |= location.discovery == Discovery::Exclusive && counts;
         }
         let probing = Probing { exclusive };
         let top = self.top.clone();

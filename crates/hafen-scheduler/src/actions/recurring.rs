@@ -147,13 +147,17 @@ impl<'a> Cluster<'a> {
         if let Some(found) = found {
             return found;
         }
-        let id =
-            self.new_action(Some(resource), Task::Cancel, interval_ms, Key::Operation, Some(node), false);
+        // The operation that history shows turns into its cancellation, so nothing can ask for it any more.
+        let running =
+            self.actions_of(resource, task, interval_ms).find(|action| self.act(*action).node == Some(node));
+        let id = running.unwrap_or_else(|| {
+            self.new_action(Some(resource), Task::Cancel, interval_ms, Key::Operation, Some(node), false)
+        });
         let settings = self.settings_for(Some(resource), task, interval_ms);
         let name = self.task_name(task).to_owned();
         let action = self.act_mut(id);
         action.settings = settings;
-        action.cancels = task;
+        (action.task, action.cancels, action.optional) = (Task::Cancel, task, false);
         action.meta.insert("operation".into(), name);
         action.reason = Some(why.into());
         self.judge_runnable(id);

@@ -67,13 +67,14 @@ impl Cluster<'_> {
 
     /// The nodes without a cluster stack that have to be told that their maintenance begins or ends.
     pub(crate) fn maintenance_changes(&self) -> Vec<(String, bool)> {
-        let changed =
-            self.nodes.iter().filter(|node| node.remote && node.maintenance != node.link.knows_maintenance);
+        let changed = self.nodes.iter().filter(|node| {
+            node.remote && !node.left_alone && node.maintenance != node.link.knows_maintenance
+        });
         changed.map(|node| (node.id.clone(), node.maintenance)).collect()
     }
 
     pub(crate) fn create_maintenance_update(&mut self) {
-        if self.decides_remote && !self.maintenance_changes().is_empty() {
+        if !self.maintenance_changes().is_empty() {
             let update = self.free_action(Task::MaintenanceNodes, "maintenance_nodes", None, true);
             let known = self.act_mut(update);
             (known.pseudo, known.shown) = (true, true);

@@ -151,14 +151,16 @@ impl<'a> Cluster<'a> {
         known.lock_time = since;
     }
 
-    /// What a host that has left still holds is kept from all others. Instances of clones are never held.
+    /// What a host that has left still holds is kept from all others. Parts of clones and bundles are never held.
     fn apply_shutdown_locks(&mut self) {
         if !self.properties.shutdown_lock {
             return;
         }
         let limit = self.properties.shutdown_lock_limit_seconds;
         for resource in self.resource_ids() {
-            if self.rsc(resource).variant != Variant::Primitive || self.clone_of(resource).is_some() {
+            if self.rsc(resource).variant != Variant::Primitive
+                || self.rsc(self.outermost(resource)).clone.is_some()
+            {
                 continue;
             }
             match self.rsc(resource).lock_node {

@@ -63,7 +63,6 @@ impl Cluster<'_> {
                 task: name,
                 operation_key: self.printed_key(action).0,
                 resource: resource.map(|resource| shared.resource(self, resource)),
-                maintenance: Vec::new(),
             },
             (_, _, Some(resource)) => {
                 let (operation_key, internal_operation_key) = self.printed_key(action);

@@ -52,6 +52,7 @@ impl<'a> Cluster<'a> {
             have_quorum: self.properties.have_quorum,
             stops_all: !self.properties.have_quorum
                 && matches!(self.properties.no_quorum, NoQuorumPolicy::Stop | NoQuorumPolicy::Demote),
+            maintenance: self.maintenance_changes(),
             parameters: self.graph_parameters(),
             warnings: std::mem::take(&mut self.warnings),
             ledger: self.ledger(),

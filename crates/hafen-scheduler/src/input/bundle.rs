@@ -138,6 +138,8 @@ impl<'a> Cluster<'a> {
         });
         let node = self.node_by_name(&format!("{id}-{number}")).filter(|node| self.node(*node).remote);
         let connection = inside.zip(node).map(|(inside, node)| {
+            // What runs inside uses up the container's host.
+            self.rsc_mut(container).utilization = std::mem::take(&mut self.rsc_mut(inside).utilization);
             self.reserve_node(node, inside);
             self.set_score(bundle, node, 0, Cause::RemoteNode);
             self.rsc_mut(bundle).allowed[node.at()].present = false;

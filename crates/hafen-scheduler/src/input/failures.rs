@@ -172,10 +172,8 @@ impl<'a> Cluster<'a> {
             forget = true;
         }
         if !expired
-            && is_last_failure
-            && matches!(record.task, "start" | "monitor")
             && !self.connects_by_host(resource)
-            && self.ran_with_other_parameters(resource, node, record)
+            && self.failed_with_other_parameters(resource, node, record)
         {
             forget = true;
         }
@@ -194,6 +192,18 @@ impl<'a> Cluster<'a> {
                 rc::OK | rc::NOT_RUNNING | rc::PROMOTED | rc::DEGRADED | rc::DEGRADED_PROMOTED
             );
         expired && !kept
+    }
+
+    /// Whether a record is of a failed start or monitor that ran with other parameters than are configured now.
+    pub(crate) fn failed_with_other_parameters(
+        &self,
+        resource: ResourceId,
+        node: NodeIndex,
+        record: &Record<'a>,
+    ) -> bool {
+        record.id.ends_with("_last_failure_0")
+            && matches!(record.task, "start" | "monitor")
+            && self.ran_with_other_parameters(resource, node, record)
     }
 
     /// A connection that broke is not tried again, whatever `reconnect_interval` says, before its node was fenced.

@@ -41,7 +41,7 @@ impl<'a> Cluster<'a> {
         {
             return;
         }
-        let probed_nothing = record.probed_nothing();
+        let probed_nothing = self.probed_nothing(history.resource, &record);
         let found = record.rc;
         let expired = self.failure_expired(history, &record);
         self.judge(history, &mut record, expired);
@@ -119,6 +119,11 @@ impl<'a> Cluster<'a> {
         }
     }
 
+    /// Whether a probe that found no agent counts as one that found nothing. In a bundle it is a failure like any other.
+    fn probed_nothing(&self, resource: ResourceId, record: &Record<'a>) -> bool {
+        record.probed_nothing() && self.bundle_of(resource).is_none()
+    }
+
     /// A probe that finds no agent proves that nothing runs, and that nothing can run there.
     fn mask_probe_failure(&mut self, history: &mut NodeHistory<'a>) {
         self.rsc_mut(history.resource).role = Role::Stopped;
@@ -135,7 +140,9 @@ impl<'a> Cluster<'a> {
             rc::DEGRADED_PROMOTED => rc::PROMOTED,
             other => other,
         };
-        if record.probed_nothing() && (record.status != status::DONE || record.rc != rc::NOT_RUNNING) {
+        if self.probed_nothing(history.resource, record)
+            && (record.status != status::DONE || record.rc != rc::NOT_RUNNING)
+        {
             record.status = status::DONE;
             record.rc = rc::NOT_RUNNING;
         }

@@ -112,7 +112,8 @@ impl<'a> Cluster<'a> {
         let begin = start.unwrap_or(0);
         for expired in &history.expired_recurring {
             let first = operations.iter().skip(begin).find(|operation| operation.same_operation(expired));
-            if first.is_some_and(|first| first.element.node() == expired.element.node())
+            if (self.connects_by_host(resource)
+                || first.is_some_and(|first| first.element.node() == expired.element.node()))
                 && expired.element.attribute("op-digest").is_some()
             {
                 let task = self.task(expired.task);
