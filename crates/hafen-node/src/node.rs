@@ -33,6 +33,7 @@ mod progress;
 mod pulse;
 mod quorum;
 mod refresh;
+mod replicated;
 mod report;
 mod requests;
 mod solo;
@@ -43,11 +44,8 @@ mod witness;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hafen_cib::Cib;
-use hafen_protocol::frame::GarbageError;
 use hafen_protocol::transport::Decode;
-use hafen_protocol::{
-    Delivery, HostId, Machine, MemberId, Message, Now, QuorumJoiner, Transmission, Transport,
-};
+use hafen_protocol::{HostId, Machine, MemberId, Message, Now, QuorumJoiner, Transmission, Transport};
 
 use crate::api::{Identity, Input, Output, Settings, StoredFiles};
 use crate::events;
@@ -71,7 +69,7 @@ pub struct Node {
     transport: Transport,
     quorum: QuorumJoiner,
     membership: Membership,
-    replica: Replica,
+    replica: replicated::Replicated,
     /// Since when there is no quorum, on the monotonic clock.
     quorum_lost_at: Option<u64>,
     /// When quorum came back after it was away for a while, on the monotonic clock.
@@ -157,7 +155,7 @@ impl Node {
             transport: Transport::new(me),
             quorum: QuorumJoiner::new(),
             membership: Membership::default(),
-            replica,
+            replica: replicated::Replicated::new(replica),
             quorum_lost_at: None,
             quorum_back_at: None,
             quorate_ring: 0,
@@ -246,38 +244,6 @@ impl Node {
             self.refused_at = Some(self.now.monotonic_ms);
         }
         sent
-    }
-
-    fn bus(&mut self, delivery: Delivery) {
-        self.note_quorum_until_now();
-        match delivery {
-            Delivery::View(view) => self.view_changed(view),
-            Delivery::Quorum { ring, quorate } => {
-                let before = self.quorum.quorate();
-                self.quorum.quorum_changed(ring, quorate);
-                if self.quorum.quorate() != before {
-                    self.quorum_changed();
-                }
-            }
-            Delivery::Message { from, bytes } => match self.transport.receive(from, &bytes) {
-                Ok(Some(envelope)) => self.delivered(from, envelope),
-                Ok(None) => {}
-                Err(GarbageError::Protocol(version)) => self.foreign_greeting(from, version),
-                Err(GarbageError::Version(version)) => self.foreign_greeting(from, u32::from(version)),
-                Err(error) => {
-                    self.log(events::bad_frame(from.host, error));
-                }
-            },
-            Delivery::Stream { from, bytes } => match self.transport.receive_stream(from, &bytes) {
-                Ok(Some(message)) => self.streamed(from, message),
-                Ok(None) => {}
-                Err(error) => {
-                    self.log(events::bad_frame(from.host, error));
-                }
-            },
-            Delivery::Hosts(hosts) => self.hosts_configured(hosts),
-            Delivery::Lost { reason } => self.bus_lost(&reason),
-        }
     }
 
     /// What follows from the state, after every input.

@@ -7,6 +7,7 @@ use hafen_protocol::client::Reply;
 use hafen_protocol::message::{Acknowledgement, Alarm, Message, Operator};
 
 use super::Node;
+use super::replicated::InOrder;
 use super::requests::ClusterRequest;
 use crate::events;
 
@@ -15,15 +16,15 @@ const ALL: &str = "*";
 
 impl Node {
     /// Looks at what the members of a view have just said that they run.
-    pub(super) fn look_for_doubles(&mut self) {
-        for alarm in self.replica.find_doubles() {
+    pub(super) fn look_for_doubles(&mut self, in_order: InOrder) {
+        for alarm in self.replica.change(in_order).find_doubles() {
             self.tell_alarm(&alarm, "the hosts of the new view say so");
         }
     }
 
     /// Looks at a resource of which a result has come, at that time in seconds since the Unix epoch.
-    pub(super) fn look_for_double(&mut self, host: HostId, resource: &str, at: u64) {
-        if let Some(alarm) = self.replica.find_double_after_result(host, resource, at) {
+    pub(super) fn look_for_double(&mut self, in_order: InOrder, host: HostId, resource: &str, at: u64) {
+        if let Some(alarm) = self.replica.change(in_order).find_double_after_result(host, resource, at) {
             self.tell_alarm(&alarm, "a probe or a monitor found it");
         }
     }
@@ -109,8 +110,8 @@ impl Node {
     }
 
     /// Everybody hears that an operator has seen to something.
-    pub(super) fn acknowledgement_delivered(&mut self, what: &Acknowledgement) {
-        self.replica.acknowledge(what);
+    pub(super) fn acknowledgement_delivered(&mut self, in_order: InOrder, what: &Acknowledgement) {
+        self.replica.change(in_order).acknowledge(what);
         for resource in &what.alarms {
             self.log(events::alarm_acknowledged(resource, &what.origin));
         }

@@ -7,6 +7,7 @@ use hafen_protocol::client::{AttributeMode, AttributeReport};
 use hafen_protocol::message::{AttributeUpdate, Damped, HostStatus, Message, ValueUpdate};
 
 use super::Node;
+use super::replicated::InOrder;
 
 /// A transient attribute has at most this many bytes in its name and value together.
 const ATTRIBUTE_BYTES_MAXIMUM: usize = 64 << 10;
@@ -97,10 +98,15 @@ impl Node {
     }
 
     /// A new value is known to all: it counts now, or waits.
-    pub(super) fn attribute_update_delivered(&mut self, update: AttributeUpdate, position: u64) {
+    pub(super) fn attribute_update_delivered(
+        &mut self,
+        in_order: InOrder,
+        update: AttributeUpdate,
+        position: u64,
+    ) {
         let AttributeUpdate { host, name, value, dampen_ms } = update;
         let known = self.dampening(&name);
-        let Some(record) = self.replica.hosts.get_mut(&host) else { return };
+        let Some(record) = self.replica.change(in_order).hosts.get_mut(&host) else { return };
         if let Some(dampen_ms) = dampen_ms {
             record.status.dampening.insert(name.clone(), dampen_ms);
         }
@@ -121,21 +127,26 @@ impl Node {
             self.damp_anew(&name, wait_ms);
         }
         if wait_ms == 0 {
-            self.waiting_values_count(&BTreeSet::from([name]), position);
+            self.waiting_values_count(in_order, &BTreeSet::from([name]), position);
         }
     }
 
     /// The waiting values of these attributes count from now on, on all hosts at once.
-    pub(super) fn waiting_values_count(&mut self, names: &BTreeSet<String>, position: u64) {
+    pub(super) fn waiting_values_count(
+        &mut self,
+        in_order: InOrder,
+        names: &BTreeSet<String>,
+        position: u64,
+    ) {
         let hosts: Vec<HostId> = self.replica.hosts.keys().copied().collect();
         for host in hosts {
-            let Some(record) = self.replica.hosts.get_mut(&host) else { continue };
+            let Some(record) = self.replica.change(in_order).hosts.get_mut(&host) else { continue };
             let waiting = std::mem::take(&mut record.status.damped);
             let (due, left): (BTreeMap<_, _>, BTreeMap<_, _>) =
                 waiting.into_iter().partition(|(name, _)| names.contains(name));
             record.status.damped = left;
             let values = due.into_iter().map(|(name, damped)| (name, damped.value)).collect();
-            self.apply_attributes(host, values, None, position);
+            self.apply_attributes(in_order, host, values, None, position);
         }
     }
 

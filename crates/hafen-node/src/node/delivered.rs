@@ -11,6 +11,7 @@ use super::Node;
 use super::fence::OperatorFencing;
 use super::log::Cause;
 use super::operator::Word;
+use super::replicated::InOrder;
 use crate::api::{ConfigurationChanged, Output};
 use crate::driver::{Matched, Outcome};
 use crate::events::{self, Loss};
@@ -22,15 +23,17 @@ pub(super) const CLOCKS_DIFFER_MS: u64 = 10_000;
 
 impl Node {
     /// Applies one message of the total order.
-    pub(super) fn ordered(&mut self, from: MemberId, position: u64, message: Message) {
+    pub(super) fn ordered(&mut self, in_order: InOrder, from: MemberId, position: u64, message: Message) {
         let by_coordinator = self.membership.coordinator == Some(from);
         self.pulse.heard(from.host);
         match message {
             Message::Hello(_) => {}
-            Message::Synchronised => self.member_synchronised(from),
+            Message::Synchronised => self.member_synchronised(in_order, from),
             Message::Term { term } if by_coordinator => self.term_proposed(term, position),
             Message::ChangeAsked(asked) => self.change_asked(from, *asked),
-            Message::Change(change) if by_coordinator => self.change_delivered(from, position, &change),
+            Message::Change(change) if by_coordinator => {
+                self.change_delivered(in_order, from, position, &change)
+            }
             Message::ChangeAnswered { member, request, failure } if by_coordinator => {
                 if member == self.me() {
                     self.change_answered(request, failure);
@@ -42,38 +45,47 @@ impl Node {
             }
             Message::DiskFailed { reason } => self.member_disk_failed(from, reason),
             Message::DiskHealthy => self.member_disk_healthy(from),
-            Message::Started if by_coordinator => self.replica.seasoned = true,
+            Message::Started if by_coordinator => self.replica.change(in_order).seasoned = true,
             Message::Settled { position } if by_coordinator => self.requests.settled(position),
             Message::Shutdown { host } if by_coordinator => self.shutdown_ordered(host),
-            Message::Execute(order) if by_coordinator => self.execute_delivered(position, *order),
-            Message::Result(result) => self.operation_result_delivered(from, position, &result),
+            Message::Execute(order) if by_coordinator => self.execute_delivered(in_order, position, *order),
+            Message::Result(result) => self.operation_result_delivered(in_order, from, position, &result),
             Message::Forget { host, resource, operation, transition_key } => {
-                self.forget_delivered(host, &resource, operation, transition_key.as_deref(), position);
+                self.forget_delivered(
+                    in_order,
+                    host,
+                    &resource,
+                    operation,
+                    transition_key.as_deref(),
+                    position,
+                );
             }
             Message::Attributes { host, values, transition_key } => {
-                self.apply_attributes(host, values, transition_key.as_deref(), position);
+                self.apply_attributes(in_order, host, values, transition_key.as_deref(), position);
             }
             Message::Damped(update) => {
                 if from == self.me() {
                     self.reply_when_delivered();
                 }
-                self.attribute_update_delivered(*update, position);
+                self.attribute_update_delivered(in_order, *update, position);
             }
-            Message::Undamp { names } if by_coordinator => self.waiting_values_count(&names, position),
+            Message::Undamp { names } if by_coordinator => {
+                self.waiting_values_count(in_order, &names, position)
+            }
             Message::Load(load) => self.load_delivered(from, load),
-            Message::Alive => self.alive_delivered(from, position),
+            Message::Alive => self.alive_delivered(in_order, from, position),
             Message::GoWithout { .. } | Message::LastSeen { .. } => {}
             Message::DeclareUnclean { host, incarnation, cause } if by_coordinator => {
-                self.unclean_declared(host, incarnation, cause, position);
+                self.unclean_declared(in_order, host, incarnation, cause, position);
             }
-            Message::FenceStart(start) if by_coordinator => self.fence_started(*start),
-            Message::FenceResult(result) => self.fence_result_delivered(&result, position),
-            Message::Leaving => self.member_leaves(from, position),
+            Message::FenceStart(start) if by_coordinator => self.fence_started(in_order, *start),
+            Message::FenceResult(result) => self.fence_result_delivered(in_order, &result, position),
+            Message::Leaving => self.member_leaves(in_order, from, position),
             Message::Operator(operator) => {
                 if from == self.me() {
                     self.reply_when_delivered();
                 }
-                self.operator_asks(from, operator, position);
+                self.operator_asks(in_order, from, operator, position);
             }
             Message::Term { .. }
             | Message::Change(_)
@@ -104,7 +116,7 @@ impl Node {
         self.promise(term, position);
     }
 
-    fn change_delivered(&mut self, from: MemberId, position: u64, change: &Change) {
+    fn change_delivered(&mut self, in_order: InOrder, from: MemberId, position: u64, change: &Change) {
         let coordinator = self.membership.coordinator.map_or(0, |member| member.host.0);
         let term = self.membership.term.map(|(term, _)| term);
         let opens = change.patchset.is_none();
@@ -113,7 +125,11 @@ impl Node {
             && (self.membership.term_open || opens);
         let forced = change.without_quorum && change.lineage == self.replica.lineage;
         let before = Arc::clone(self.replica.configuration());
-        let applied = if in_term || forced { self.replica.apply_change(change) } else { Err(Refusal::Stale) };
+        let applied = if in_term || forced {
+            self.replica.change(in_order).apply_change(change)
+        } else {
+            Err(Refusal::Stale)
+        };
         match applied {
             Ok(()) => {
                 self.persist_change(change, position);
@@ -149,11 +165,11 @@ impl Node {
         }
     }
 
-    fn execute_delivered(&mut self, position: u64, order: Execute) {
-        let Some(record) = self.replica.hosts.get_mut(&order.host) else { return };
+    fn execute_delivered(&mut self, in_order: InOrder, position: u64, order: Execute) {
+        let Some(record) = self.replica.change(in_order).hosts.get_mut(&order.host) else { return };
         history::record_pending(&mut record.status, &order);
-        self.expect_arrival(&order);
-        self.replica.handover_ordered(&order);
+        self.expect_arrival(in_order, &order);
+        self.replica.change(in_order).handover_ordered(&order);
         self.requests.unsettled_quietly(position);
         self.log_drain(&order);
         if order.host == self.me().host {
@@ -163,8 +179,11 @@ impl Node {
     }
 
     /// A migration begins: from now on the resource may be at its target.
-    pub(super) fn expect_arrival(&mut self, order: &Execute) {
-        let record = self.replica.target_of(order).and_then(|target| self.replica.hosts.get_mut(&target));
+    pub(super) fn expect_arrival(&mut self, in_order: InOrder, order: &Execute) {
+        let record = self
+            .replica
+            .target_of(order)
+            .and_then(|target| self.replica.change(in_order).hosts.get_mut(&target));
         if let Some(record) = record {
             history::record_arriving(&mut record.status, order);
             self.local.mark_dirty();
@@ -173,7 +192,7 @@ impl Node {
 
     /// A migration that ended after its target was known to be off: the target is on again, and may run the resource before its
     /// daemon is here.
-    fn note_late_arrival(&mut self, result: &OperationResult) {
+    fn note_late_arrival(&mut self, in_order: InOrder, result: &OperationResult) {
         let order = &result.order;
         let may_be_there = result.rc == 0 || result.op_status != 0;
         let Some(target) = self.replica.target_of(order).filter(|_| may_be_there) else { return };
@@ -182,7 +201,7 @@ impl Node {
         if off_ms.is_some_and(|off_ms| result.ended_wall_ms + CLOCKS_DIFFER_MS < off_ms) {
             return;
         }
-        let Some(record) = self.replica.hosts.get_mut(&target) else { return };
+        let Some(record) = self.replica.change(in_order).hosts.get_mut(&target) else { return };
         if !matches!(record.state, HostState::Down { .. }) {
             return;
         }
@@ -192,7 +211,13 @@ impl Node {
         self.log(events::host_back(&name, &resource));
     }
 
-    fn operation_result_delivered(&mut self, from: MemberId, position: u64, result: &OperationResult) {
+    fn operation_result_delivered(
+        &mut self,
+        in_order: InOrder,
+        from: MemberId,
+        position: u64,
+        result: &OperationResult,
+    ) {
         if from == self.me() {
             self.local.result_delivered(result.sequence);
         }
@@ -201,8 +226,8 @@ impl Node {
         }
         let start_failure_is_fatal = self.start_failure_is_fatal();
         self.planner.refreshing.remove(&(from.host, result.order.resource.clone()));
-        let is_for_history = !self.handover_result_delivered(position, result);
-        let Some(record) = self.replica.hosts.get_mut(&from.host) else { return };
+        let is_for_history = !self.handover_result_delivered(in_order, position, result);
+        let Some(record) = self.replica.change(in_order).hosts.get_mut(&from.host) else { return };
         record.status.results_through = result.sequence;
         let uname = record.uname.clone();
         let consequence = is_for_history
@@ -219,16 +244,16 @@ impl Node {
         let order = &result.order;
         if matches!(order.task.as_str(), "start" | "stop") && (result.rc, result.op_status) == (0, 0) {
             let stopped_on = (order.task == "stop").then_some(uname.as_str());
-            for record in self.replica.hosts.values_mut() {
+            for record in self.replica.change(in_order).hosts.values_mut() {
                 history::forget_departure(&mut record.status, &order.resource, stopped_on);
             }
         }
         if order.task == "migrate_to" {
-            self.replica.migration_ended(order);
+            self.replica.change(in_order).migration_ended(order);
             self.local.mark_dirty();
-            self.note_late_arrival(result);
+            self.note_late_arrival(in_order, result);
         }
-        self.look_for_double(from.host, &order.resource, result.ended_wall_ms / 1000);
+        self.look_for_double(in_order, from.host, &order.resource, result.ended_wall_ms / 1000);
         let event = self.log_result(result, &uname);
         let matched = self.planner.operation_ended(result);
         if matched == Matched::AsPlanned || consequence.changed {
@@ -250,13 +275,14 @@ impl Node {
 
     fn forget_delivered(
         &mut self,
+        in_order: InOrder,
         host: HostId,
         resource: &str,
         operation: Option<(String, u64)>,
         transition_key: Option<&str>,
         position: u64,
     ) {
-        let Some(record) = self.replica.hosts.get_mut(&host) else { return };
+        let Some(record) = self.replica.change(in_order).hosts.get_mut(&host) else { return };
         let uname = record.uname.clone();
         if operation.is_none() && record.state != HostState::Member {
             // A host that cannot be probed afresh keeps its history: it is all that is known of what runs there.
@@ -268,7 +294,7 @@ impl Node {
             }
             None => {
                 history::forget(&mut record.status, resource);
-                self.replica.asked_again(host, resource);
+                self.replica.change(in_order).asked_again(host, resource);
                 if transition_key.is_none() {
                     self.planner.refreshing.insert((host, resource.to_string()));
                 }
@@ -290,12 +316,13 @@ impl Node {
 
     pub(super) fn apply_attributes(
         &mut self,
+        in_order: InOrder,
         host: HostId,
         values: std::collections::BTreeMap<String, Option<String>>,
         transition_key: Option<&str>,
         position: u64,
     ) {
-        let Some(record) = self.replica.hosts.get_mut(&host) else { return };
+        let Some(record) = self.replica.change(in_order).hosts.get_mut(&host) else { return };
         let uname = record.uname.clone();
         let mut changed = Vec::new();
         for (name, value) in values {
@@ -333,12 +360,13 @@ impl Node {
 
     fn unclean_declared(
         &mut self,
+        in_order: InOrder,
         host: HostId,
         incarnation: Option<Incarnation>,
         cause: String,
         position: u64,
     ) {
-        let Some(record) = self.replica.hosts.get_mut(&host) else { return };
+        let Some(record) = self.replica.change(in_order).hosts.get_mut(&host) else { return };
         let answerable =
             matches!(record.state, HostState::DaemonLost | HostState::Member | HostState::Joining);
         if !answerable || record.incarnation != incarnation {
@@ -350,9 +378,9 @@ impl Node {
         self.request_replan(position, Cause::of_event(format!("{uname}: {cause}"), event));
     }
 
-    fn member_leaves(&mut self, from: MemberId, position: u64) {
+    fn member_leaves(&mut self, in_order: InOrder, from: MemberId, position: u64) {
         let left = self.runs_on_at_leave(from.host);
-        if let Some(record) = self.replica.hosts.get_mut(&from.host) {
+        if let Some(record) = self.replica.change(in_order).hosts.get_mut(&from.host) {
             if left.is_empty() {
                 record.state = HostState::Down { proof: None };
                 record.status = hafen_protocol::message::HostStatus::default();
@@ -388,7 +416,7 @@ impl Node {
         running.map(|(name, _)| name.clone()).filter(|name| !can_fence(name)).collect()
     }
 
-    fn operator_asks(&mut self, from: MemberId, operator: Operator, position: u64) {
+    fn operator_asks(&mut self, in_order: InOrder, from: MemberId, operator: Operator, position: u64) {
         match operator {
             Operator::Fence { host, action, origin } => {
                 let asked_at_ms = self.now.monotonic_ms;
@@ -396,17 +424,23 @@ impl Node {
                 self.planner.operator_fencings.insert(host, asked);
             }
             Operator::ConfirmOff { host, origin, wall_ms, run } => {
-                self.vouched_off(from, host, &Word { origin, wall_ms, run }, position);
+                self.vouched_off(in_order, from, host, &Word { origin, wall_ms, run }, position);
             }
             Operator::ProceedWithout { host, origin, wall_ms, run } => {
-                self.proceed_without_delivered(from, host, &Word { origin, wall_ms, run }, position);
+                self.proceed_without_delivered(
+                    in_order,
+                    from,
+                    host,
+                    &Word { origin, wall_ms, run },
+                    position,
+                );
             }
             Operator::Fail { host, resource, wall_ms } => {
-                self.failure_asserted(host, &resource, wall_ms, position)
+                self.failure_asserted(in_order, host, &resource, wall_ms, position)
             }
             Operator::Replan { cause, acknowledged } => {
                 if let Some(what) = acknowledged {
-                    self.acknowledgement_delivered(&what);
+                    self.acknowledgement_delivered(in_order, &what);
                 }
                 self.request_replan(position, cause.as_str());
             }
@@ -416,8 +450,15 @@ impl Node {
 
 impl Node {
     /// Somebody said that a resource has failed.
-    fn failure_asserted(&mut self, host: HostId, resource: &str, wall_ms: u64, position: u64) {
-        let Some(record) = self.replica.hosts.get_mut(&host) else { return };
+    fn failure_asserted(
+        &mut self,
+        in_order: InOrder,
+        host: HostId,
+        resource: &str,
+        wall_ms: u64,
+        position: u64,
+    ) {
+        let Some(record) = self.replica.change(in_order).hosts.get_mut(&host) else { return };
         let uname = record.uname.clone();
         if !history::record_asserted_failure(&mut record.status, resource, &uname, wall_ms) {
             return;

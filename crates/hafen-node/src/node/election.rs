@@ -14,19 +14,20 @@ use hafen_protocol::{HostId, MemberId};
 
 use super::Node;
 use super::log::Cause;
+use super::replicated::InOrder;
 use crate::events;
 use crate::membership::{Membership, Phase};
 
 impl Node {
     /// All members are accounted for. Before the view begins, those that were with a silent or an absent host last say what they
     /// know of it: the state that the view begins with may come from another part of the cluster.
-    pub(super) fn hear_who_was_there(&mut self) {
+    pub(super) fn hear_who_was_there(&mut self, in_order: InOrder) {
         let Some(base) = self.membership.state_donor() else { return };
         let mut must_report = self.membership.heard_later_than(base);
         must_report.retain(|host, _| !self.membership.last_seen.contains_key(host));
         let asked = std::mem::replace(&mut self.membership.must_report, must_report.clone());
         if must_report.is_empty() {
-            return self.elect();
+            return self.elect(in_order);
         }
         if must_report.iter().any(|(host, member)| asked.get(host) != Some(member)) {
             self.greeting_wait.begin(self.now.monotonic_ms);
@@ -42,7 +43,7 @@ impl Node {
     }
 
     /// A member says what it knows of a host that it was with last.
-    pub(super) fn last_seen(&mut self, from: MemberId, host: HostId, record: &str) {
+    pub(super) fn last_seen(&mut self, in_order: InOrder, from: MemberId, host: HostId, record: &str) {
         if self.membership.must_report.get(&host) != Some(&from) {
             return;
         }
@@ -53,11 +54,11 @@ impl Node {
                 return self.diverged(&format!("what {name} tells of a host is unreadable: {error}"));
             }
         };
-        self.hear_who_was_there();
+        self.hear_who_was_there(in_order);
     }
 
     /// All have greeted: the same greetings in the same order lead all members to the same coordinator.
-    pub(super) fn elect(&mut self) {
+    pub(super) fn elect(&mut self, in_order: InOrder) {
         let Some(base) = self.membership.state_donor() else { return };
         for (member, hello) in &self.membership.hellos {
             if !hello.disk_healthy {
@@ -70,14 +71,14 @@ impl Node {
         let name = self.membership.coordinator.map(|member| self.greeted_name(member));
         self.log(events::coordinator(name.as_deref(), "all members have greeted"));
         if self.membership.synchronised.contains(&self.me().host) {
-            self.take_last_seen();
-            for (host, loss) in self.replica.void_outdated_waits() {
+            self.take_last_seen(in_order);
+            for (host, loss) in self.replica.change(in_order).void_outdated_waits() {
                 let name = self.replica.uname(host);
                 self.log_loss(&name, &loss, "two parts of the cluster have met");
             }
-            self.replica.take_proofs(&self.membership.hellos);
-            self.doubt_hosts_without_witness();
-            self.replica.take_fencings(&self.membership.hellos);
+            self.replica.change(in_order).take_proofs(&self.membership.hellos);
+            self.doubt_hosts_without_witness(in_order);
+            self.replica.change(in_order).take_fencings(&self.membership.hellos);
         }
         if let Some(view) = self.membership.view.clone() {
             if base == self.me() {
@@ -88,19 +89,19 @@ impl Node {
             }
         }
         let knows = self.membership.synchronised.contains(&self.me().host);
-        self.replica.greet(&self.membership.hellos, &self.membership.synchronised, knows);
-        self.replica.take_alarms(&self.membership.hellos);
+        self.replica.change(in_order).greet(&self.membership.hellos, &self.membership.synchronised, knows);
+        self.replica.change(in_order).take_alarms(&self.membership.hellos);
         self.membership.coordinated = self.membership.coordinator == Some(self.me());
         self.load.begin(&self.membership.present());
         self.pulse.begin(self.membership.present());
         if self.membership.synchronised.contains(&self.me().host) {
             self.membership.phase = Phase::Synchronised;
-            self.became_synchronised(self.membership.position);
+            self.became_synchronised(in_order, self.membership.position);
         } else {
             self.membership.phase = Phase::Copying;
             self.copying_since = Some(self.now.monotonic_ms);
             if let Some((from, copy)) = self.membership.early_copy.take() {
-                self.copy_arrived(from, copy);
+                self.copy_arrived(in_order, from, copy);
             }
         }
     }
@@ -126,10 +127,10 @@ impl Node {
     }
 
     /// The state that the view begins with takes in what was told.
-    pub(super) fn take_last_seen(&mut self) {
+    pub(super) fn take_last_seen(&mut self, in_order: InOrder) {
         for (host, record) in std::mem::take(&mut self.membership.last_seen) {
             let silent = self.membership.silent.contains(&host);
-            self.replica.take_last_seen(host, record, silent);
+            self.replica.change(in_order).take_last_seen(host, record, silent);
         }
     }
 

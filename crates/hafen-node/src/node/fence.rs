@@ -11,6 +11,7 @@ use super::delivered::CLOCKS_DIFFER_MS;
 use super::fencing_report::words_of;
 use super::log::Cause;
 use super::plan::REPEAT_PAUSE_MAXIMUM_MS;
+use super::replicated::InOrder;
 use crate::api::Output;
 use crate::driver::Outcome;
 use crate::events;
@@ -242,7 +243,7 @@ impl Node {
     }
 
     /// A fencing begins; the member that does it hands it to its shell, unless nobody can.
-    pub(super) fn fence_started(&mut self, start: FenceStart) {
+    pub(super) fn fence_started(&mut self, in_order: InOrder, start: FenceStart) {
         self.planner.operator_fencings.remove(&start.target);
         if self.replica.fencings.values().any(|under_way| under_way.target == start.target) {
             if let Some(key) = &start.transition_key {
@@ -259,7 +260,7 @@ impl Node {
         if start.target == self.me().host && by_watchdog && start.action != "on" {
             self.local.expect_reset();
         }
-        self.replica.fencings.insert(start.id.clone(), start.clone());
+        self.replica.change(in_order).fencings.insert(start.id.clone(), start.clone());
         if start.by != self.me() || start.levels.is_empty() {
             return;
         }
@@ -288,7 +289,7 @@ impl Node {
     }
 
     /// A fencing ended; a proof that is good enough frees what its target ran.
-    pub(super) fn fence_result_delivered(&mut self, result: &FenceResult, position: u64) {
+    pub(super) fn fence_result_delivered(&mut self, in_order: InOrder, result: &FenceResult, position: u64) {
         self.local.fence_result_delivered(&result.id);
         let Some(start) = self.replica.fencings.get(&result.id).cloned() else { return };
         let minimum = self.proof_minimum();
@@ -297,7 +298,7 @@ impl Node {
         let meant = self.run_that_is_over(&start, result);
         let was_here_anew = record.is_some_and(|record| record.incarnation != meant);
         let was_migrating = !self.replica.migrations_from(start.target).is_empty();
-        let down = self.replica.fence_ended(result, minimum, meant);
+        let down = self.replica.change(in_order).fence_ended(result, minimum, meant);
         let doer_is_gone = self.membership.view.as_ref().is_none_or(|view| !view.contains(start.by));
         if start.by == self.me() || doer_is_gone && self.is_coordinator() {
             self.alert_fencing(&start, result);

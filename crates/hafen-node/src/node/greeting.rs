@@ -6,6 +6,7 @@ use hafen_protocol::message::{FenceStart, Message, PROTOCOL_VERSION, PROTOCOL_VE
 use hafen_protocol::{HostId, MemberId, Transmission, View};
 
 use super::Node;
+use super::replicated::InOrder;
 use crate::api::Output;
 use crate::driver::Outcome;
 use crate::events::{self, Loss};
@@ -38,21 +39,21 @@ impl GreetingWait {
 
 impl Node {
     /// A greeting was delivered, or will not be: once all are accounted for, the view begins.
-    pub(super) fn greetings_changed(&mut self) {
+    pub(super) fn greetings_changed(&mut self, in_order: InOrder) {
         let foreign = |host| self.membership.foreign.contains_key(host);
         let missing = self.membership.missing();
         if !missing.iter().all(|member| foreign(&member.host)) {
             return;
         }
         if missing.is_empty() {
-            return self.hear_who_was_there();
+            return self.hear_who_was_there(in_order);
         }
-        self.meet_other_versions();
+        self.meet_other_versions(in_order);
     }
 
     /// Everyone has greeted, some of them in a version that this daemon cannot read. The larger part goes on, of two
     /// equal ones that with the lowest host; the others leave.
-    fn meet_other_versions(&mut self) {
+    fn meet_other_versions(&mut self, in_order: InOrder) {
         let mut parts: BTreeMap<u32, BTreeSet<HostId>> = BTreeMap::new();
         for member in self.membership.hellos.keys() {
             parts.entry(PROTOCOL_VERSION).or_default().insert(member.host);
@@ -72,20 +73,20 @@ impl Node {
             }
             _ => {
                 let silent = self.membership.missing().iter().map(|member| member.host).collect();
-                self.begin_without(silent);
+                self.begin_without(in_order, silent);
             }
         }
     }
 
     /// A member greets in another version of the messages.
-    pub(super) fn foreign_greeting(&mut self, from: MemberId, version: u32) {
+    pub(super) fn foreign_greeting(&mut self, in_order: InOrder, from: MemberId, version: u32) {
         let name = self.replica.uname(from.host);
         self.log(events::other_protocol(&name, version, PROTOCOL_VERSION));
         self.foreigners.insert(from.host, version);
         let here = self.membership.view.as_ref().is_some_and(|view| view.contains(from));
         if here && self.membership.phase == Phase::Greeting {
             self.membership.foreign.insert(from.host, version);
-            self.greetings_changed();
+            self.greetings_changed(in_order);
         }
     }
 
@@ -153,7 +154,7 @@ impl Node {
     }
 
     /// A member goes on without those that have not greeted up to this place of the order.
-    pub(super) fn go_without(&mut self, from: MemberId, members: &BTreeSet<MemberId>) {
+    pub(super) fn go_without(&mut self, in_order: InOrder, from: MemberId, members: &BTreeSet<MemberId>) {
         let missing = self.membership.missing();
         if missing.is_empty() || !missing.is_subset(members) || !self.membership.hellos.contains_key(&from) {
             return;
@@ -163,17 +164,17 @@ impl Node {
                 "the other members went on without this daemon, since it did not answer them in time";
             return self.leave_for(reason.to_string());
         }
-        self.begin_without(missing.iter().map(|member| member.host).collect());
+        self.begin_without(in_order, missing.iter().map(|member| member.host).collect());
     }
 
-    fn begin_without(&mut self, silent: BTreeSet<HostId>) {
-        self.fall_silent(&silent);
+    fn begin_without(&mut self, in_order: InOrder, silent: BTreeSet<HostId>) {
+        self.fall_silent(in_order, &silent);
         self.membership.go_without(silent);
-        self.hear_who_was_there();
+        self.hear_who_was_there(in_order);
     }
 
     /// The cluster goes on without these daemons.
-    pub(super) fn fall_silent(&mut self, silent: &BTreeSet<HostId>) {
+    pub(super) fn fall_silent(&mut self, in_order: InOrder, silent: &BTreeSet<HostId>) {
         for host in silent {
             let name = self.replica.uname(*host);
             let why = match self.foreigners.get(host) {
@@ -188,7 +189,7 @@ impl Node {
         }
         let theirs = |start: &&FenceStart| silent.contains(&start.by.host);
         let lost: Vec<FenceStart> = self.replica.fencings.values().filter(theirs).cloned().collect();
-        for (host, loss) in self.replica.go_without(silent) {
+        for (host, loss) in self.replica.change(in_order).go_without(silent) {
             let name = self.replica.uname(host);
             self.log_loss(&name, &loss, "its daemon is silent");
         }

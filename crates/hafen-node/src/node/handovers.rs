@@ -11,6 +11,7 @@ use hafen_scheduler::{ActionKind, Plan, schedule};
 
 use super::Node;
 use super::log::Cause;
+use super::replicated::InOrder;
 use crate::events;
 use crate::replica::{HostState, Progress};
 use crate::testing::Mistake;
@@ -59,17 +60,23 @@ pub(super) fn switch_off(cib: &mut Cib, resource: &str, name: &str) {
 
 impl Node {
     /// Takes a result that belongs to a broken migration. False: it is for the history.
-    pub(super) fn handover_result_delivered(&mut self, position: u64, result: &OperationResult) -> bool {
+    pub(super) fn handover_result_delivered(
+        &mut self,
+        in_order: InOrder,
+        position: u64,
+        result: &OperationResult,
+    ) -> bool {
         let hurries = self.makes(Mistake::ResumeTooEarly) && result.rc == Found::Held as i32;
         let wrong = hurries.then(|| OperationResult { rc: Found::Left as i32, ..result.clone() });
-        let Some(progress) = self.replica.handover_result(wrong.as_ref().unwrap_or(result)) else {
+        let Some(progress) = self.replica.change(in_order).handover_result(wrong.as_ref().unwrap_or(result))
+        else {
             return false;
         };
         let order = &result.order;
         self.local.mark_dirty();
         let event = self.log_result(result, &self.replica.uname(order.host));
         if order.task == "migrate_to" {
-            self.replica.migration_ended(order);
+            self.replica.change(in_order).migration_ended(order);
             self.planner.operation_ended(result);
         }
         if progress != Progress::Open {

@@ -200,7 +200,7 @@ impl Node {
     /// gave them gives them again.
     fn reconcile_pending(&mut self, accepted: &[Execute], first: bool) {
         let mine = self.me().host;
-        let Some(record) = self.replica.hosts.get_mut(&mine) else { return };
+        let Some(record) = self.replica.hosts.get(&mine) else { return };
         let known: BTreeSet<&str> = accepted
             .iter()
             .map(|order| order.transition_key.as_str())
@@ -215,21 +215,17 @@ impl Node {
             .filter(|order| order.interval_ms == 0 && !known.contains(order.transition_key.as_str()))
             .cloned()
             .collect();
-        for order in accepted.iter().filter(|order| order.interval_ms == 0) {
-            let on_record = record
-                .status
-                .resources
-                .get(&order.resource)
-                .is_some_and(|history| history.pending.contains_key(&order.operation_key));
-            if first && !on_record {
-                history::record_pending(&mut record.status, order);
+        if first && let Some(status) = self.replica.own_status(mine) {
+            for order in accepted.iter().filter(|order| order.interval_ms == 0) {
+                let history = status.resources.get(&order.resource);
+                if !history.is_some_and(|history| history.pending.contains_key(&order.operation_key)) {
+                    history::record_pending(status, order);
+                }
             }
+            lost.iter().for_each(|order| history::drop_pending(status, order));
         }
         for order in lost {
             if first {
-                if let Some(record) = self.replica.hosts.get_mut(&mine) {
-                    history::drop_pending(&mut record.status, &order);
-                }
                 self.log(events::never_began(&order, &self.identity.uname));
             } else {
                 self.run_here(order);

@@ -6,6 +6,7 @@ use hafen_protocol::{HostId, Incarnation, MemberId, Transmission};
 
 use super::Node;
 use super::log::Cause;
+use super::replicated::InOrder;
 use super::requests::ClusterRequest;
 use crate::api::Output;
 use crate::driver::Outcome;
@@ -55,7 +56,14 @@ impl Node {
     }
 
     /// A human vouches that a host is off. False: it is here, so it is not.
-    pub(super) fn vouched_off(&mut self, from: MemberId, host: HostId, word: &Word, position: u64) -> bool {
+    pub(super) fn vouched_off(
+        &mut self,
+        in_order: InOrder,
+        from: MemberId,
+        host: HostId,
+        word: &Word,
+        position: u64,
+    ) -> bool {
         let (origin, wall_ms) = (word.origin.as_str(), word.wall_ms);
         let name = self.replica.uname(host);
         let meant = self.replica.hosts.get(&host).and_then(|record| record.incarnation);
@@ -65,13 +73,13 @@ impl Node {
             return false;
         }
         let present = self.membership.present().contains(&host);
-        if present || !self.replica.proven_off(host, meant, ProofLevel::Human) {
+        if present || !self.replica.change(in_order).proven_off(host, meant, ProofLevel::Human) {
             return false;
         }
         self.local.seen_quorum_with_others();
         self.witness.confirmed_off.insert(host);
         self.planner.held_back.clear();
-        for start in self.replica.end_fencings_of(host) {
+        for start in self.replica.change(in_order).end_fencings_of(host) {
             self.release_after_fencing(&start, &Outcome::Done);
         }
         let event = events::vouched_off(&name, origin);
@@ -96,7 +104,7 @@ impl Node {
         };
         let outcome = Ok(ProofLevel::Human);
         let result = FenceResult { id, outcome, device: None, tried: Vec::new(), took_ms: 0, wall_ms };
-        self.replica.keep_fencing(FenceEntry { start, result });
+        self.replica.change(in_order).keep_fencing(FenceEntry { start, result });
         self.request_replan(position, Cause::of_event(format!("{name} is off, a human says"), event));
         true
     }
@@ -104,6 +112,7 @@ impl Node {
     /// A human vouches that a host is off and stays off: quorum need not wait for it.
     pub(super) fn proceed_without_delivered(
         &mut self,
+        in_order: InOrder,
         from: MemberId,
         host: HostId,
         word: &Word,
@@ -111,7 +120,7 @@ impl Node {
     ) {
         let in_ring = self.membership.in_ring(host);
         let name = self.replica.uname(host);
-        if in_ring || !self.vouched_off(from, host, word, position) {
+        if in_ring || !self.vouched_off(in_order, from, host, word, position) {
             self.log(events::cannot_go_without(&name, &word.origin));
             return;
         }

@@ -7,6 +7,7 @@ use hafen_protocol::message::Message;
 use hafen_protocol::{HostId, MemberId};
 
 use super::Node;
+use super::replicated::InOrder;
 use crate::membership::Phase;
 use crate::testing::Mistake;
 
@@ -75,7 +76,7 @@ impl Node {
     }
 
     /// A member lives, and by that others are known to hang.
-    pub(super) fn alive_delivered(&mut self, from: MemberId, position: u64) {
+    pub(super) fn alive_delivered(&mut self, in_order: InOrder, from: MemberId, position: u64) {
         let hanging = self.pulse.alive(from.host);
         if hanging.is_empty() || self.makes(Mistake::WaitForTheHanging) {
             return;
@@ -84,7 +85,7 @@ impl Node {
             let reason = "the other members went on without this daemon, since nothing was heard of it";
             return self.leave_for(reason.to_string());
         }
-        self.fall_silent(&hanging);
+        self.fall_silent(in_order, &hanging);
         self.membership.silent.extend(&hanging);
         self.membership.synchronised.retain(|host| !hanging.contains(host));
         if self.membership.coordinator.is_some_and(|member| hanging.contains(&member.host)) {

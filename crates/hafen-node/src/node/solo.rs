@@ -47,8 +47,7 @@ impl Node {
             alone: false,
             frames: VecDeque::new(),
         });
-        // The others go on, and what they are told is not heard here.
-        self.replica.hosts.values_mut().for_each(|record| record.outdated = true);
+        self.replica.fall_behind();
         self.transport.reset();
         self.quorum.lost();
         self.planner.forget_plan();
@@ -82,7 +81,7 @@ impl Node {
             members: BTreeMap::from([(me.host, me.incarnation)]),
         };
         self.log(events::alone(&reason));
-        self.view_changed(view);
+        self.own_view_begins(view);
         self.quorum.quorum_changed(ring, false);
         self.quorum_changed();
     }

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::Node;
 use super::advice::AdviceList;
 use super::log::Cause;
+use super::replicated::InOrder;
 use crate::api::Output;
 use crate::events;
 use crate::history;
@@ -38,20 +39,20 @@ struct CopyPayload {
 
 impl Node {
     /// A view was delivered: what it says by itself, then greet its members.
-    pub(super) fn view_changed(&mut self, view: View) {
+    pub(super) fn view_changed(&mut self, in_order: InOrder, view: View) {
         self.transport.view_changed(&view);
         self.quorum.view_changed(&view);
         let names: Vec<String> = view.members.keys().map(|&host| self.replica.uname(host)).collect();
         self.log_view(&names, &format!("{}.{}", view.ring.sequence, view.ring.representative));
         self.note_interruption();
-        self.keep_unheard_orders();
+        self.keep_unheard_orders(in_order);
         if view.ring.representative != HostId(0) {
             self.lost = None;
         }
         self.gone_for_good.retain(|host| !view.hosts.contains(host));
-        self.meet_hosts_that_were_off(&view);
+        self.meet_hosts_that_were_off(in_order, &view);
         let lost = self.lost_from(&view);
-        for (host, loss) in self.replica.enter_view(&view) {
+        for (host, loss) in self.replica.change(in_order).enter_view(&view) {
             let name = self.replica.uname(host);
             self.log_loss(&name, &loss, "the view changed");
         }
@@ -71,17 +72,19 @@ impl Node {
 
     /// Orders that waited here for the coordinator's copy, which does not come any more: others may have begun them. Whoever
     /// stays says so itself.
-    fn keep_unheard_orders(&mut self) {
+    fn keep_unheard_orders(&mut self, in_order: InOrder) {
         let me = self.me().host;
         for waiting in std::mem::take(&mut self.membership.waiting) {
             let Message::Execute(order) = waiting.message else { continue };
             if self.membership.coordinator != Some(waiting.from) {
                 continue;
             }
-            if let Some(record) = self.replica.hosts.get_mut(&order.host).filter(|_| order.host != me) {
+            if let Some(record) =
+                self.replica.change(in_order).hosts.get_mut(&order.host).filter(|_| order.host != me)
+            {
                 history::record_pending(&mut record.status, &order);
             }
-            self.expect_arrival(&order);
+            self.expect_arrival(in_order, &order);
         }
     }
 
@@ -182,7 +185,7 @@ impl Node {
     }
 
     /// A message of the total order. Those of other views are nobody's concern any more.
-    pub(super) fn delivered(&mut self, from: MemberId, envelope: Envelope) {
+    pub(super) fn delivered(&mut self, in_order: InOrder, from: MemberId, envelope: Envelope) {
         let Some(view) = &self.membership.view else { return };
         if envelope.view != view.id() || !view.contains(from) {
             return;
@@ -198,17 +201,19 @@ impl Node {
                 self.membership.waiting.push(Waiting { position, from, message });
             }
             _ if self.membership.silent.contains(&from.host) => self.silent_speaks(from),
-            (Phase::Greeting, Message::GoWithout { members }) => self.go_without(from, &members),
-            (Phase::Greeting, Message::LastSeen { host, record }) => self.last_seen(from, host, &record),
+            (Phase::Greeting, Message::GoWithout { members }) => self.go_without(in_order, from, &members),
+            (Phase::Greeting, Message::LastSeen { host, record }) => {
+                self.last_seen(in_order, from, host, &record)
+            }
             (Phase::Greeting, Message::Hello(hello)) => {
                 if !Node::speaks(hello.protocol) {
-                    return self.foreign_greeting(from, hello.protocol);
+                    return self.foreign_greeting(in_order, from, hello.protocol);
                 }
                 self.foreigners.remove(&from.host);
                 self.membership.hellos.insert(from, *hello);
-                self.greetings_changed();
+                self.greetings_changed(in_order);
             }
-            (_, message) => self.ordered(from, position, message),
+            (_, message) => self.ordered(in_order, from, position, message),
         }
     }
 
@@ -263,20 +268,20 @@ impl Node {
     }
 
     /// A message to this member alone.
-    pub(super) fn streamed(&mut self, from: MemberId, message: StreamMessage) {
+    pub(super) fn streamed(&mut self, in_order: InOrder, from: MemberId, message: StreamMessage) {
         let StreamMessage::Copy(copy) = message;
         if self.membership.view.as_ref().map(View::id) != Some(copy.view) {
             return;
         }
         match self.membership.phase {
             Phase::Greeting => self.membership.early_copy = Some((from, copy)),
-            Phase::Copying => self.copy_arrived(from, copy),
+            Phase::Copying => self.copy_arrived(in_order, from, copy),
             Phase::Detached | Phase::Synchronised => {}
         }
     }
 
     /// The coordinator's copy is here: take it over, then catch up with what was ordered since.
-    pub(super) fn copy_arrived(&mut self, from: MemberId, copy: StateCopy) {
+    pub(super) fn copy_arrived(&mut self, in_order: InOrder, from: MemberId, copy: StateCopy) {
         let (cib, payload) = match read_copy(&copy.payload) {
             Ok(parsed) => parsed,
             Err(error) => {
@@ -288,31 +293,31 @@ impl Node {
         self.store.install_copy(&cib, payload.lineage, promised, &payload.shared.configured);
         // Who was with a running cluster obeys `no-quorum-policy`, though the copy is of a daemon that has only begun.
         self.local.remember_season(self.replica.seasoned);
-        self.replica.install(cib, payload.lineage, payload.shared);
+        self.replica.change(in_order).install(cib, payload.lineage, payload.shared);
         self.complete = true;
         self.membership.phase = Phase::Synchronised;
         let name = self.replica.uname(from.host);
         self.log(events::copy_taken(&name));
         let late = self.makes(Mistake::CountCopyAsSaved);
-        self.became_synchronised(if late { self.membership.position } else { copy.position });
+        self.became_synchronised(in_order, if late { self.membership.position } else { copy.position });
         for Waiting { position, from, message } in std::mem::take(&mut self.membership.waiting) {
             if position > copy.position && !self.membership.silent.contains(&from.host) {
-                self.ordered(from, position, message);
+                self.ordered(in_order, from, position, message);
             }
         }
         self.multicast(&Message::Synchronised);
     }
 
     /// This member is at the coordinator's state, at this place of the order.
-    pub(super) fn became_synchronised(&mut self, position: u64) {
-        self.replica.hear(&self.membership.present());
+    pub(super) fn became_synchronised(&mut self, in_order: InOrder, position: u64) {
+        self.replica.change(in_order).hear(&self.membership.present());
         self.resume_waiting();
         self.local.mark_dirty();
         let said_failed = self.membership.failed_disks.contains_key(&self.me().host);
         self.disk.synchronised(position, said_failed);
         self.note_quorate_ring();
         self.met_majority |= self.majority_is_here();
-        self.look_for_doubles();
+        self.look_for_doubles(in_order);
         self.planner.request_replan(self.log.view_cause());
         self.requests_synchronised();
     }
@@ -353,9 +358,9 @@ impl Node {
     }
 
     /// A member has caught up.
-    pub(super) fn member_synchronised(&mut self, from: MemberId) {
+    pub(super) fn member_synchronised(&mut self, in_order: InOrder, from: MemberId) {
         self.membership.synchronised.insert(from.host);
-        if let Some(record) = self.replica.hosts.get_mut(&from.host)
+        if let Some(record) = self.replica.change(in_order).hosts.get_mut(&from.host)
             && record.state == HostState::Joining
         {
             record.state = HostState::Member;

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use hafen_protocol::{HostId, View};
 
 use super::Node;
+use super::replicated::InOrder;
 use crate::events::Loss;
 use crate::membership::Phase;
 use crate::replica::HostState;
@@ -41,10 +42,10 @@ impl Node {
     }
 
     /// The daemons of a new view are not off. Those that nobody witnessed to be off until now may run anything.
-    pub(super) fn meet_hosts_that_were_off(&mut self, view: &View) {
+    pub(super) fn meet_hosts_that_were_off(&mut self, in_order: InOrder, view: &View) {
         let still_off = self.still_off();
         for (host, record) in
-            self.replica.hosts.iter_mut().filter(|(host, _)| view.members.contains_key(host))
+            self.replica.change(in_order).hosts.iter_mut().filter(|(host, _)| view.members.contains_key(host))
         {
             record.outdated |= matches!(record.state, HostState::Down { .. }) && !still_off.contains(host);
             self.witness.confirmed_off.remove(host);
@@ -65,8 +66,8 @@ impl Node {
     }
 
     /// A view begins: a host that no member knows to be still off counts as not seen, and is fenced before anything starts.
-    pub(super) fn doubt_hosts_without_witness(&mut self) {
-        for host in self.replica.forget_unwitnessed(&self.membership.hellos) {
+    pub(super) fn doubt_hosts_without_witness(&mut self, in_order: InOrder) {
+        for host in self.replica.change(in_order).forget_unwitnessed(&self.membership.hellos) {
             let name = self.replica.uname(host);
             self.log_loss(
                 &name,
