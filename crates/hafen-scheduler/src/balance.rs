@@ -82,7 +82,7 @@ fn candidates(cib: &Cib, now: u64) -> Vec<(i64, bool, Shift)> {
         let needs = known.utilization.iter().cloned().collect();
         for (node, to) in &hosts {
             let Some((gain, reason)) = gain(from, to, &needs) else { continue };
-            let may = known.allow_migrate && known.managed && known.allowed[node.at()].score >= 0;
+            let may = known.allow_migrate && known.managed && known.placing.allowed[node.at()].score >= 0;
             found.push((
                 -gain,
                 may,

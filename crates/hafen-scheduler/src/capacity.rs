@@ -102,7 +102,7 @@ impl<'c> Planned<'c> {
         let mut hosts = BTreeMap::new();
         for node in cluster.node_indices().filter(|node| cluster.node(*node).available()) {
             let known = cluster.node(node);
-            let total = known.utilization.iter().cloned().collect();
+            let total = known.usage.utilization.iter().cloned().collect();
             hosts.insert(node, HostLoad { host: known.uname.clone(), total, used: Amounts::new() });
         }
         cluster.run_all();
@@ -112,8 +112,10 @@ impl<'c> Planned<'c> {
         for resource in cluster.resource_ids() {
             let known = cluster.rsc(resource);
             let needs: Amounts = known.utilization.iter().cloned().collect();
-            let place =
-                known.assigned_to.filter(|_| known.next_role.is_active() && !down.contains(&known.id));
+            let place = known
+                .placing
+                .assigned_to
+                .filter(|_| known.placing.next_role.is_active() && !down.contains(&known.id));
             let is_wanted =
                 cluster.target_role(resource) != Some(Role::Stopped) && cluster.clone_of(resource).is_none();
             match place.map(|node| hosts.get_mut(&node)) {

@@ -17,6 +17,7 @@ pub use crate::model::{
     ActionId, Cluster, Colocation, NoQuorumPolicy, Node, NodeIndex, Replica, Resource, ResourceId, Role,
     Variant,
 };
+pub use crate::model::{CloneOptions, Facts, NodeFacts, Operation, Placing, Weight};
 pub use crate::names::by_name;
 pub use crate::order::relation;
 pub use crate::transition::{Change, NodeChange, Verb};

@@ -173,7 +173,7 @@ impl Cluster<'_> {
     pub(crate) fn places_planned(&self) -> Places {
         self.places_of(|resource| {
             let known = self.rsc(resource);
-            known.assigned_to.filter(|_| known.next_role.is_active()).into_iter().collect()
+            known.placing.assigned_to.filter(|_| known.placing.next_role.is_active()).into_iter().collect()
         })
     }
 
@@ -243,7 +243,7 @@ impl Cluster<'_> {
             if known.ping || known.remote {
                 continue;
             }
-            let weight = self.rsc(resource).allowed[node.at()];
+            let weight = self.rsc(resource).placing.allowed[node.at()];
             if let Some(why) = self.unavailable(node) {
                 reasons.push(Hindrance { reason: why.to_owned(), ..own(&known.uname) });
             } else if !weight.present {

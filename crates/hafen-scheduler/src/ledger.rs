@@ -329,12 +329,15 @@ impl Cluster<'_> {
                 reason,
             }
         };
-        let decisions = self.journal.decisions.iter().map(|(resource, node, entries)| Decision {
+        let decisions = self.assignment.journal.decisions.iter().map(|(resource, node, entries)| Decision {
             resource: name(*resource),
             node: node.map(|node| self.node(node).uname.clone()),
             entries: *entries,
         });
-        Ledger { entries: self.journal.notes.iter().map(entry).collect(), decisions: decisions.collect() }
+        Ledger {
+            entries: self.assignment.journal.notes.iter().map(entry).collect(),
+            decisions: decisions.collect(),
+        }
     }
 
     fn named_cause(&self, cause: Cause) -> (String, Option<String>, Reason) {

@@ -2,8 +2,12 @@
 
 #![allow(missing_docs, reason = "fields and variants have the names that the CIB has for them")]
 
+mod node;
+mod resource;
+
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Deref;
 use std::rc::Rc;
 
 use hafen_cib::xml::{Document, Element};
@@ -12,7 +16,6 @@ pub(crate) use crate::actions::Task;
 use crate::actions::{Action, Settings};
 use crate::build::Seen;
 use crate::date::Seconds;
-use crate::input::failures::FailuresByName;
 use crate::input::left_alone::{LeftAlone, RemoteHistory};
 use crate::input::nvpairs::Values;
 use crate::input::rules::NextChange;
@@ -21,6 +24,11 @@ use crate::order::{Order, Worklist};
 pub use crate::role::Role;
 pub(crate) use crate::score_rows::Amounts;
 use crate::score_rows::ScoreRow;
+use crate::{assign, input};
+pub use node::{Node, NodeFacts};
+pub(crate) use node::{Remote, Usage};
+pub use resource::{CloneOptions, Facts, Operation, Placing, Replica, Resource, Variant, Weight};
+pub(crate) use resource::{Discovery, Recovery, Requires};
 
 /// A node's place in `Cluster::nodes`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -86,281 +94,6 @@ pub struct Properties {
     pub priority_fencing_delay_seconds: i64,
 }
 
-/// A cluster member.
-#[derive(Clone, Debug, Default)]
-#[allow(clippy::struct_excessive_bools, reason = "independent facts of a node's state")]
-pub struct Node {
-    pub id: String,
-    pub uname: String,
-    pub ping: bool,
-    /// It has no cluster stack: a member speaks for it.
-    pub remote: bool,
-    /// Likewise, and it is inside of a machine or container that the cluster runs.
-    pub guest: bool,
-    /// That container is a bundle's.
-    pub(crate) bundled: bool,
-    /// Nothing that was read so far has made it a node.
-    pub latent: bool,
-    /// It has no cluster stack, and this run decides nothing for such nodes.
-    pub(crate) left_alone: bool,
-    pub(crate) link: Remote,
-    pub online: bool,
-    pub standby: bool,
-    pub standby_on_fail: bool,
-    pub pending: bool,
-    pub unclean: bool,
-    pub(crate) unseen: bool,
-    pub shutdown: bool,
-    pub expected_up: bool,
-    pub maintenance: bool,
-    pub is_dc: bool,
-    pub(crate) unpacked: bool,
-    pub(crate) fence_reason: Option<String>,
-    pub(crate) health: i32,
-    /// What everything prefers the node by, from the start.
-    pub(crate) score: i32,
-    /// Permanent, transient and built-in (`#uname`) attributes.
-    pub attributes: Values,
-    pub(crate) utilization: Amounts,
-    pub failures: FailuresByName,
-    /// How many resources run, or are planned to run, here; breaks ties.
-    pub(crate) load: u32,
-    pub running: Vec<ResourceId>,
-    /// The priorities of what is active here and has not failed, all together.
-    pub(crate) priority: i32,
-    pub(crate) assigned: Vec<ResourceId>,
-}
-
-/// What is known of a node without a cluster stack.
-#[derive(Clone, Copy, Debug, Default)]
-#[allow(clippy::struct_excessive_bools, reason = "independent facts of a node's state")]
-pub(crate) struct Remote {
-    /// The resource that connects to it, which has its name.
-    pub(crate) connection: Option<ResourceId>,
-    /// It has to be switched off before it counts as empty.
-    pub(crate) needs_reset: bool,
-    /// It was fenced, and has not been connected since.
-    pub(crate) was_fenced: bool,
-    /// Something failed inside of it, for which its bundle's container restarts.
-    pub(crate) restarts: bool,
-    /// It was told that it is in maintenance.
-    pub(crate) knows_maintenance: bool,
-    pub(crate) is_not_probed: bool,
-}
-
-impl Node {
-    /// Whether resources may run here at all (`standby`, shutting down, lost and similar say no).
-    pub(crate) fn available(&self) -> bool {
-        let ready = self.online && !self.shutdown && !self.unclean;
-        ready && !self.standby && !self.maintenance && !self.pending && !self.left_alone
-    }
-}
-
-/// Where probes of a resource are allowed.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Discovery {
-    #[default]
-    Always,
-    Never,
-    Exclusive,
-}
-
-/// A resource's standing on a node.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Weight {
-    pub(crate) score: i32,
-    /// Whether the node is in the resource's table at all.
-    pub present: bool,
-    pub(crate) discovery: Discovery,
-}
-
-/// What kind of thing a resource is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Variant {
-    Primitive,
-    Group,
-    Clone,
-    Bundle,
-}
-
-/// One container of a bundle, with what belongs to it.
-#[derive(Clone, Debug)]
-pub struct Replica {
-    pub container: ResourceId,
-    pub ip: Option<ResourceId>,
-    /// The connection to the node inside.
-    pub connection: Option<ResourceId>,
-    /// The instance that runs inside.
-    pub inside: Option<ResourceId>,
-    pub(crate) node: Option<NodeIndex>,
-    pub address: Option<String>,
-}
-
-impl Replica {
-    /// Its parts, in the order in which they are listed.
-    pub fn parts(&self) -> impl Iterator<Item = ResourceId> + use<> {
-        [self.ip, self.inside, Some(self.container), self.connection].into_iter().flatten()
-    }
-}
-
-/// What to do with a resource that is active in several places.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Recovery {
-    #[default]
-    StopStart,
-    StopOnly,
-    Block,
-    StopUnexpected,
-}
-
-/// Settings of a clone.
-#[derive(Clone, Debug, Default)]
-#[allow(clippy::struct_excessive_bools, reason = "independent options")]
-pub struct CloneOptions {
-    pub max: i32,
-    pub(crate) node_max: i32,
-    pub(crate) min: i32,
-    pub(crate) promoted_max: i32,
-    pub(crate) promoted_node_max: i32,
-    pub(crate) promotable: bool,
-    pub(crate) unique: bool,
-    /// It was to be unique, but has a part whose agent can only be cloned anonymously.
-    pub(crate) forced_anonymous: bool,
-    pub(crate) notify: bool,
-    pub(crate) ordered: bool,
-    pub(crate) interleave: bool,
-    /// How many instances are (to be) promoted.
-    pub(crate) promoted_count: i32,
-    /// Its instances are placed, and their roles are being chosen or were.
-    pub(crate) chooses_roles: bool,
-}
-
-/// What an action waits for before it may run.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Requires {
-    Nothing,
-    Quorum,
-    #[default]
-    Fencing,
-    Unfencing,
-}
-
-/// A resource: a primitive, group, clone or bundle, or a part of one.
-#[derive(Clone, Debug)]
-#[allow(clippy::struct_excessive_bools, reason = "independent facts of a resource's state")]
-pub struct Resource<'a> {
-    pub id: String,
-    /// The name that history uses, without an instance number where instances are interchangeable.
-    pub history_id: String,
-    pub variant: Variant,
-    pub element: Element<'a>,
-    pub(crate) template: Option<Element<'a>>,
-    /// The group or clone that it is a part of.
-    pub parent: Option<ResourceId>,
-    /// The bundle that has it among its children.
-    pub bundle: Option<ResourceId>,
-    pub replicas: Vec<Replica>,
-    /// The parameters of a primitive that has no element of its own: `element` only implies it.
-    pub(crate) implied: Option<Values>,
-    /// The node without a cluster stack that it connects to.
-    pub(crate) connects: Option<NodeIndex>,
-    /// After a failure it connects again only when `reconnect_interval` has passed.
-    pub(crate) reconnects_later: bool,
-    pub children: Vec<ResourceId>,
-    /// What it runs inside of (the meta attribute `container`).
-    pub(crate) container: Option<ResourceId>,
-    /// What runs inside of it.
-    pub(crate) fillers: Vec<ResourceId>,
-    pub class: String,
-    pub provider: Option<String>,
-    pub type_: String,
-    pub meta: Values,
-    pub clone: Option<CloneOptions>,
-    /// The number of an instance.
-    pub instance: Option<u32>,
-    pub ops: Vec<Operation<'a>>,
-    pub unique: bool,
-    pub(crate) notify: bool,
-    pub managed: bool,
-    /// Nothing is done about it, because of nodes that are not managed yet (`input/left_alone.rs`).
-    pub(crate) left_alone: bool,
-    /// The machine that the node is to which this connects.
-    pub guest_of: Option<String>,
-    pub blocked: bool,
-    pub maintenance: bool,
-    pub orphan: bool,
-    pub(crate) orphan_filler: bool,
-    pub failed: bool,
-    pub failure_ignored: bool,
-    pub(crate) start_pending: bool,
-    pub(crate) stop_on_fail: bool,
-    pub(crate) allow_migrate: bool,
-    pub(crate) critical: bool,
-    pub(crate) stonith_device: bool,
-    pub(crate) fence_device_unfences: bool,
-    pub(crate) reload: bool,
-    pub(crate) requires: Requires,
-    pub(crate) priority: i32,
-    pub(crate) stickiness: i32,
-    pub migration_threshold: i32,
-    pub(crate) failure_timeout_seconds: i64,
-    pub(crate) recovery: Recovery,
-    pub role: Role,
-    pub(crate) next_role: Role,
-    pub running_on: Vec<NodeIndex>,
-    pub(crate) dangling_migrations: Vec<NodeIndex>,
-    pub(crate) migration_source: Option<NodeIndex>,
-    pub(crate) migration_target: Option<NodeIndex>,
-    pub(crate) pending_task: Option<(String, NodeIndex)>,
-    pub known_on: BTreeSet<NodeIndex>,
-    pub allowed: Vec<Weight>,
-    pub(crate) provisional: bool,
-    pub(crate) assigning: bool,
-    pub(crate) assigned_to: Option<NodeIndex>,
-    /// The score that it had where it was assigned.
-    pub(crate) assigned_score: i32,
-    /// Its wishes are just being taken in, so do not go round in a circle.
-    pub(crate) merged: bool,
-    /// The colocations in which it is the dependent, as they are to be applied.
-    pub this_with: Vec<usize>,
-    /// The colocations in which it is the primary, likewise.
-    pub with_this: Vec<usize>,
-    pub locations: Vec<usize>,
-    pub(crate) tickets: Vec<usize>,
-    pub(crate) actions: Vec<ActionId>,
-    pub(crate) utilization: Amounts,
-    /// What an instance's agent, constraints and colocations say about promoting it.
-    pub(crate) promotion_priority: i32,
-    /// An instance's standing among those that may be promoted.
-    pub(crate) promotion_index: i32,
-    /// Whether a promotable clone has taken in the promotion scores.
-    pub(crate) promotion_scores_added: bool,
-    pub lock_node: Option<NodeIndex>,
-    pub(crate) lock_time: i64,
-}
-
-impl Resource<'_> {
-    /// Whether its agent is the one that connects to nodes without a cluster stack.
-    #[must_use]
-    pub fn is_connection(&self) -> bool {
-        self.type_ == "remote" && self.class == "ocf" && self.provider.as_deref() == Some("pacemaker")
-    }
-}
-
-/// A configured operation of a resource.
-#[derive(Clone, Debug)]
-pub struct Operation<'a> {
-    /// An implied resource's operations have none.
-    pub(crate) element: Option<Element<'a>>,
-    pub(crate) implied_timeout: Option<String>,
-    pub name: String,
-    pub interval_ms: u64,
-    pub(crate) enabled: bool,
-    pub(crate) role: Option<Role>,
-    /// Another operation of the resource has the same name and interval: which one is meant nobody knows.
-    pub(crate) ambiguous: bool,
-}
-
 /// A location preference, already evaluated where it does not depend on the node.
 #[derive(Clone, Debug)]
 pub struct Location {
@@ -419,14 +152,13 @@ pub(crate) struct Ticket {
     pub(crate) standby: bool,
 }
 
-/// The whole working state of one run.
-pub struct Cluster<'a> {
+/// What the CIB says, apart from nodes and resources.
+#[allow(clippy::struct_excessive_bools, reason = "independent facts of the input")]
+pub struct Input<'a> {
     pub document: &'a Document,
     pub(crate) now: Seconds,
     pub(crate) next_change: NextChange,
     pub properties: Properties,
-    pub nodes: Vec<Node>,
-    pub resources: Vec<Resource<'a>>,
     /// There are nodes without a cluster stack, and this run decides for them.
     pub(crate) decides_remote: bool,
     /// This run leaves alone what has to do with such nodes, and all bundles.
@@ -443,6 +175,47 @@ pub struct Cluster<'a> {
     pub(crate) tickets: BTreeMap<String, Ticket>,
     /// Resources by template, or anything by tag.
     pub(crate) tags: BTreeMap<String, Vec<String>>,
+    /// Each node's history of each resource by its name there, once one of them is asked for.
+    pub(crate) histories: OnceCell<BTreeMap<(NodeIndex, &'a str), Element<'a>>>,
+    /// By the name of a resource: where a probe found that it cannot work, and with which result.
+    pub failed_probes: BTreeMap<String, Vec<(NodeIndex, i32)>>,
+    /// Operations whose failure counts, by the node that recorded them.
+    pub failed_operations: Vec<(NodeIndex, Element<'a>)>,
+    pub(crate) unfencing: bool,
+    pub(crate) have_stonith_devices: bool,
+    /// Nothing is started or stopped: fencing is enabled, and there is no device.
+    pub(crate) hold_still: bool,
+    /// Recurring operations that history shows as running.
+    pub(crate) active_recurring: BTreeSet<(ResourceId, NodeIndex, Task, u64)>,
+    /// Whether secrets in the CIB may be blotted out.
+    pub(crate) sanitized: bool,
+}
+
+/// What the assignment notes and works with.
+#[derive(Default)]
+pub struct Assignment {
+    pub(crate) journal: Journal,
+    /// The scores and capacities that are wanted, in the order in which they came up.
+    pub score_rows: Vec<ScoreRow>,
+    /// Whether the scores are wanted.
+    pub(crate) want_scores: bool,
+    /// Whether capacities are wanted.
+    pub(crate) want_utilization: bool,
+    /// Tables of weights that are not in use.
+    pub(crate) spare_tables: Vec<Vec<Weight>>,
+    /// The colocations of each resource, as dependent and as primary, once they were asked for.
+    pub(crate) colocation_lists: Vec<[Option<Rc<[usize]>>; 2]>,
+}
+
+/// The whole working state of one run. It reads as its input.
+///
+/// What a phase has found is sealed: only that phase's module can write it. Where a later phase has to revise it, it calls a
+/// method of `input/revisions.rs`.
+pub struct Cluster<'a> {
+    pub(crate) input: input::Sealed<Input<'a>>,
+    pub assignment: assign::Sealed<Assignment>,
+    pub nodes: Vec<Node>,
+    pub resources: Vec<Resource<'a>>,
     pub actions: Vec<Action>,
     /// Actions that belong to no resource.
     pub(crate) free_actions: Vec<ActionId>,
@@ -451,37 +224,21 @@ pub struct Cluster<'a> {
     /// The configured settings of operations, by resource, task and interval in milliseconds.
     pub(crate) settings: BTreeMap<(ResourceId, Task, u64), Rc<Settings>>,
     pub(crate) orders: Vec<Order>,
-    /// Each node's history of each resource by its name there, once one of them is asked for.
-    pub(crate) histories: OnceCell<BTreeMap<(NodeIndex, &'a str), Element<'a>>>,
-    /// Tables of weights that are not in use.
-    pub(crate) spare_tables: Vec<Vec<Weight>>,
-    /// By the name of a resource: where a probe found that it cannot work, and with which result.
-    pub failed_probes: BTreeMap<String, Vec<(NodeIndex, i32)>>,
-    /// Operations whose failure counts, by the node that recorded them.
-    pub failed_operations: Vec<(NodeIndex, Element<'a>)>,
-    pub(crate) unfencing: bool,
-    pub(crate) have_stonith_devices: bool,
     pub(crate) warnings: Vec<String>,
-    pub(crate) journal: Journal,
-    /// The scores and capacities that are wanted, in the order in which they came up.
-    pub score_rows: Vec<ScoreRow>,
-    /// Whether the scores are wanted.
-    pub(crate) want_scores: bool,
-    /// Whether capacities are wanted.
-    pub(crate) want_utilization: bool,
-    /// Nothing is started or stopped: fencing is enabled, and there is no device.
-    pub(crate) hold_still: bool,
-    /// The colocations of each resource, as dependent and as primary, once they were asked for.
-    pub(crate) colocation_lists: Vec<[Option<Rc<[usize]>>; 2]>,
-    /// Recurring operations that history shows as running.
-    pub(crate) active_recurring: BTreeSet<(ResourceId, NodeIndex, Task, u64)>,
     /// Of these, those whose parameters have changed.
     pub(crate) stale_recurring: BTreeSet<(ResourceId, NodeIndex, Task, u64)>,
     /// Actions whose relations are to be looked at again.
     pub(crate) worklist: Worklist,
     pub(crate) seen: Seen,
-    /// Whether secrets in the CIB may be blotted out.
-    pub(crate) sanitized: bool,
+}
+
+impl<'a> Deref for Cluster<'a> {
+    type Target = Input<'a>;
+
+    #[inline]
+    fn deref(&self) -> &Input<'a> {
+        &self.input
+    }
 }
 
 impl<'a> Cluster<'a> {
@@ -489,16 +246,8 @@ impl<'a> Cluster<'a> {
         &self.nodes[node.at()]
     }
 
-    pub(crate) fn node_mut(&mut self, node: NodeIndex) -> &mut Node {
-        &mut self.nodes[node.at()]
-    }
-
     pub fn rsc(&self, resource: ResourceId) -> &Resource<'a> {
         &self.resources[resource.0 as usize]
-    }
-
-    pub(crate) fn rsc_mut(&mut self, resource: ResourceId) -> &mut Resource<'a> {
-        &mut self.resources[resource.0 as usize]
     }
 
     pub fn node_indices(&self) -> impl Iterator<Item = NodeIndex> + use<> {

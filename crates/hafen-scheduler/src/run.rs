@@ -1,16 +1,10 @@
 //! One run: every step from the CIB to the plan, in order.
 
-use std::cell::OnceCell;
-use std::collections::{BTreeMap, BTreeSet};
-
 use hafen_cib::Cib;
 
-use crate::build::{Seen, await_own_probes_alone, break_cycles, leave_out_what_waits_in_vain};
-use crate::date::Seconds;
-use crate::input::{left_alone::RemoteHistory, properties, rules::NextChange};
-use crate::ledger::Journal;
-use crate::model::{Cluster, Requires};
-use crate::order::Worklist;
+use crate::build::{await_own_probes_alone, break_cycles, leave_out_what_waits_in_vain};
+pub(crate) use crate::input::unpack;
+use crate::model::Cluster;
 use crate::plan::{ActionKind, Plan};
 use crate::score_rows::ScoreRow;
 
@@ -57,7 +51,7 @@ pub fn schedule(cib: &Cib, now: u64) -> Plan {
 pub fn report(cib: &Cib, now: u64, options: Options) -> Report {
     let mut cluster = unpack(cib, i64::try_from(now).unwrap_or(i64::MAX), options);
     cluster.run_all();
-    let scores = std::mem::take(&mut cluster.score_rows);
+    let scores = cluster.take_score_rows();
     let plan = cluster.build_plan();
     Report { plan, scores }
 }
@@ -80,67 +74,6 @@ pub fn unmanaged_on(cib: &Cib, now: u64, host: &str) -> Vec<String> {
     let node = cluster.nodes.iter().find(|node| node.uname == host);
     let running = node.into_iter().flat_map(|node| node.running.iter().map(|&id| cluster.rsc(id)));
     running.filter(|known| !known.managed && !known.stonith_device).map(|known| known.id.clone()).collect()
-}
-
-/// Takes the CIB in; constraints are left out.
-pub(crate) fn unpack(cib: &Cib, now: Seconds, options: Options) -> Cluster<'_> {
-    let document = cib.document();
-    let mut next_change = NextChange::default();
-    let properties = properties::unpack(document.root(), now, &mut next_change);
-    let mut cluster = Cluster {
-        document,
-        now,
-        next_change,
-        properties,
-        nodes: Vec::new(),
-        resources: Vec::new(),
-        decides_remote: options.remote_nodes,
-        leaves_alone: !options.remote_nodes,
-        remote_history: RemoteHistory::default(),
-        left_alone: Vec::new(),
-        top: Vec::new(),
-        by_id: BTreeMap::new(),
-        locations: Vec::new(),
-        colocations: Vec::new(),
-        ticket_constraints: Vec::new(),
-        tickets: BTreeMap::new(),
-        tags: BTreeMap::new(),
-        actions: Vec::new(),
-        free_actions: Vec::new(),
-        task_names: Vec::new(),
-        settings: BTreeMap::new(),
-        orders: Vec::new(),
-        histories: OnceCell::new(),
-        spare_tables: Vec::new(),
-        failed_probes: BTreeMap::new(),
-        failed_operations: Vec::new(),
-        unfencing: false,
-        have_stonith_devices: false,
-        warnings: Vec::new(),
-        journal: Journal::new(options.explain),
-        score_rows: Vec::new(),
-        want_scores: options.scores,
-        want_utilization: options.utilization,
-        hold_still: false,
-        colocation_lists: Vec::new(),
-        active_recurring: BTreeSet::new(),
-        stale_recurring: BTreeSet::new(),
-        worklist: Worklist::default(),
-        seen: Seen::default(),
-        sanitized: options.sanitized,
-    };
-    cluster.find_unfencing();
-    cluster.unpack_nodes();
-    cluster.unpack_tickets();
-    cluster.unpack_resources();
-    // What asks for unfencing itself turns it on, too.
-    cluster.unfencing |= cluster.resources.iter().any(|resource| resource.requires == Requires::Unfencing);
-    cluster.unpack_node_states();
-    cluster.properties.stop_all |= cluster.shuts_down();
-    cluster.fence_without_quorum();
-    cluster.unpack_history();
-    cluster.unpack_health();
-    cluster
 }
 
 impl Cluster<'_> {
@@ -171,5 +104,6 @@ impl Cluster<'_> {
         self.drop_orders_into_own_guest();
         self.create_notifications();
         self.create_maintenance_update();
+        self.break_load_loops();
     }
 }

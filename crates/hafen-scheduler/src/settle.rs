@@ -115,8 +115,13 @@ impl<'c> View<'c> {
     fn places(&self, part: ResourceId) -> (Vec<NodeIndex>, bool) {
         let known = self.cluster.rsc(part);
         if self.planned {
-            let nodes = known.assigned_to.filter(|_| known.next_role.is_active()).into_iter().collect();
-            return (nodes, known.next_role == Role::Promoted);
+            let nodes = known
+                .placing
+                .assigned_to
+                .filter(|_| known.placing.next_role.is_active())
+                .into_iter()
+                .collect();
+            return (nodes, known.placing.next_role == Role::Promoted);
         }
         // What is under way is not done: the scheduler counts it as if it were.
         let under_way = known.pending_task.as_ref().map(|(task, node)| (task.as_str(), *node));

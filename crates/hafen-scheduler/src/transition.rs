@@ -125,7 +125,7 @@ impl Cluster<'_> {
     fn add_changes(&self, changes: &mut Vec<Change>, resource: ResourceId) {
         let known = self.rsc(resource);
         let current = self.current_node(resource);
-        let next = known.assigned_to;
+        let next = known.placing.assigned_to;
         if !known.managed || (current.is_none() && (next.is_none() || known.orphan)) {
             return;
         }
@@ -138,7 +138,7 @@ impl Cluster<'_> {
             next,
             moved: matches!((current, next), (Some(current), Some(next)) if current != next),
             role,
-            next_role: known.next_role,
+            next_role: known.placing.next_role,
             start: next.and_then(|next| self.action_on(resource, Task::Start, next)),
             stop: None,
         };
@@ -151,7 +151,7 @@ impl Cluster<'_> {
             }),
             _ => self.actions_of(resource, Task::Stop, 0).next(),
         };
-        if role == known.next_role {
+        if role == known.placing.next_role {
             self.tell_same_role(&mut telling, possible);
         } else {
             self.tell_other_role(&mut telling, possible);
@@ -196,7 +196,7 @@ impl Cluster<'_> {
         let known = self.rsc(telling.resource);
         let (current, next, start, stop) = (telling.current, telling.next, telling.start, telling.stop);
         let there = |task: Task| next.and_then(|next| self.action_on(telling.resource, task, next));
-        let stopping = known.next_role <= Role::Stopped || start.is_some() && !possible;
+        let stopping = known.placing.next_role <= Role::Stopped || start.is_some() && !possible;
         if stop.is_some() && stopping {
             for &node in &known.running_on {
                 let stop = self.action_on(telling.resource, Task::Stop, node);
@@ -212,9 +212,9 @@ impl Cluster<'_> {
             telling.add(Verb::Restart, current, next, start, None);
         } else if telling.role == Role::Promoted {
             telling.add(Verb::Demote, current, next, there(Task::Demote), None);
-        } else if known.next_role == Role::Promoted {
+        } else if known.placing.next_role == Role::Promoted {
             telling.add(Verb::Promote, current, next, there(Task::Promote), None);
-        } else if telling.role <= Role::Stopped && known.next_role > Role::Stopped {
+        } else if telling.role <= Role::Stopped && known.placing.next_role > Role::Stopped {
             telling.add(Verb::Start, current, next, start, None);
         }
     }

@@ -315,7 +315,7 @@ impl Flow<'_> {
             self.out.line(format_args!("{title}:"));
         }
         self.out.start(element, &[]);
-        for row in &cluster.score_rows {
+        for row in &cluster.assignment.score_rows {
             let text = score_text(row);
             if self.out.quiet {
                 self.out.raw(format_args!("{text}\n"));

@@ -188,10 +188,10 @@ impl Teller<'_, '_> {
             }
         }
         // Where nodes have to be allowed one by one, that is not settled yet: those are told that have been asked.
-        let opted_in = known.allowed.iter().all(|weight| !weight.present);
+        let opted_in = known.placing.allowed.iter().all(|weight| !weight.present);
         let mut lists: BTreeMap<String, Vec<&str>> = BTreeMap::new();
         for node in self.listed_nodes().into_iter().filter(|node| only.node(*node)) {
-            let eligible = if opted_in { asked[node.at()] } else { known.allowed[node.at()].present };
+            let eligible = if opted_in { asked[node.at()] } else { known.placing.allowed[node.at()].present };
             if runs[node.at()] || !eligible {
                 continue;
             }

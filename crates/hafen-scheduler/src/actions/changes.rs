@@ -91,7 +91,7 @@ impl<'a> Cluster<'a> {
             if active {
                 // It stops by the agent that started it.
                 self.resource_action(resource, Task::Stop, Some(node), false);
-                self.rsc_mut(resource).start_pending = true;
+                self.expect_start(resource);
             }
             self.forget_history(resource, node, "agent changed");
         }
@@ -111,7 +111,7 @@ impl<'a> Cluster<'a> {
                 .last()
                 .is_some_and(|last| self.ran_with_other_parameters(resource, node, last))
         {
-            self.rsc_mut(resource).known_on.remove(&node);
+            self.doubt_state(resource, node);
         }
     }
 
@@ -216,7 +216,7 @@ impl<'a> Cluster<'a> {
             self.give_reason(stop, CHANGED, true);
             return;
         }
-        self.rsc_mut(resource).reload = true;
+        self.resources[resource.0 as usize].reload = true;
         let reload = self.resource_action(resource, Task::ReloadAgent, Some(node), false);
         self.give_reason(reload, CHANGED, false);
         // A restart, or a demotion, takes the new parameters anyway.

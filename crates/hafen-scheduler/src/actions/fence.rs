@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use crate::model::{ActionId, Cluster, NoQuorumPolicy, NodeIndex, Requires, ResourceId, Task, Variant};
 use crate::order::relation::{INTERNAL, ORDERED, UNRUNNABLE_FIRST_BLOCKS};
-use crate::standstill::NO_FENCE_DEVICE;
 
 /// Why a node is fenced that left: only then may both sides of a split shoot at each other, and a delay decide.
 const GONE: &str = "peer is no longer part of the cluster";
@@ -119,14 +118,6 @@ impl<'a> Cluster<'a> {
         stops
     }
 
-    /// Fencing is enabled, and there is nothing to fence with: nothing starts or stops until there is.
-    pub(crate) fn hold_still_without_devices(&mut self) {
-        if self.properties.lacks_fence_device(self.have_stonith_devices) {
-            self.warnings.push(NO_FENCE_DEVICE.to_owned());
-            self.hold_still = true;
-        }
-    }
-
     /// A partition that lost its quorum and must not live on fences itself.
     pub(crate) fn fence_without_quorum(&mut self) {
         if self.properties.have_quorum || self.properties.no_quorum != NoQuorumPolicy::Suicide {
@@ -222,7 +213,7 @@ impl<'a> Cluster<'a> {
                 Requires::Quorum => {
                     // It may be active on a node of which nothing is known.
                     if known.task == Task::Start
-                        && self.rsc(resource).allowed[target.at()].present
+                        && self.rsc(resource).placing.allowed[target.at()].present
                         && !self.is_state_known(resource, target)
                     {
                         self.order_actions(fencing, action, ORDERED | UNRUNNABLE_FIRST_BLOCKS);

@@ -13,13 +13,13 @@ impl<'a> Cluster<'a> {
             && !known.failed
             && !known.start_pending
             && clean(current)
-            && clean(known.assigned_to)
+            && clean(known.placing.assigned_to)
     }
 
     /// The steps of a migration. They are required when the stop and the start behind them are, and impossible when those
     /// cannot be part of one.
     pub(crate) fn create_migration(&mut self, resource: ResourceId, current: Option<NodeIndex>) {
-        let (Some(source), Some(target)) = (current, self.rsc(resource).assigned_to) else { return };
+        let (Some(source), Some(target)) = (current, self.rsc(resource).placing.assigned_to) else { return };
         let start = self.resource_action(resource, Task::Start, Some(target), true);
         let stop = self.resource_action(resource, Task::Stop, Some(source), true);
         let names = [("migrate_source", source), ("migrate_target", target)]

@@ -213,7 +213,7 @@ impl<'a> Cluster<'a> {
             reason: None,
         });
         match resource {
-            Some(resource) => self.rsc_mut(resource).actions.push(id),
+            Some(resource) => self.resources[resource.0 as usize].actions.push(id),
             None => self.free_actions.push(id),
         }
         id
@@ -275,15 +275,14 @@ impl<'a> Cluster<'a> {
             policy = NoQuorumPolicy::Stop;
             if self.rsc(resource).role > Role::Started {
                 policy = NoQuorumPolicy::Ignore;
-                let known = self.rsc_mut(resource);
-                known.next_role = known.next_role.min(Role::Unpromoted);
+                self.set_next_role(resource, self.rsc(resource).placing.next_role.min(Role::Unpromoted));
             }
         }
         let blocked = match policy {
             NoQuorumPolicy::Stop => Some("no quorum"),
             NoQuorumPolicy::Freeze => {
                 let known = self.rsc(resource);
-                let grows = !self.is_wholly_active(resource) || known.next_role > known.role;
+                let grows = !self.is_wholly_active(resource) || known.placing.next_role > known.role;
                 grows.then_some("quorum freeze")
             }
             _ => None,

@@ -279,7 +279,7 @@ impl<'a> Cluster<'a> {
             census.inactive.iter().map(|member| self.rsc(*member).id.as_str()).collect();
         inactive.sort_unstable();
         environment.insert("inactive_resource".into(), joined(inactive.into_iter()));
-        let allowed = &self.rsc(clone).allowed;
+        let allowed = &self.rsc(clone).placing.allowed;
         let names = |some: &dyn Fn(usize) -> bool| {
             let nodes = self.nodes.iter().enumerate().filter(|(at, _)| some(*at));
             joined(nodes.map(|(_, node)| node.uname.as_str()))
@@ -339,8 +339,8 @@ impl<'a> Cluster<'a> {
                     self.tell_after(member, node, post, environment);
                 }
             }
-        } else if self.rsc(member).next_role > Role::Stopped
-            && let Some(node) = self.rsc(member).assigned_to
+        } else if self.rsc(member).placing.next_role > Role::Stopped
+            && let Some(node) = self.rsc(member).placing.assigned_to
         {
             let connects =
                 self.node(node).link.connection.and_then(|link| self.first_action(link, Task::Start, None));

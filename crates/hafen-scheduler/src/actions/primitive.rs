@@ -47,18 +47,19 @@ fn step(from: Role, to: Role) -> Role {
 
 impl<'a> Cluster<'a> {
     pub(crate) fn create_primitive_actions(&mut self, resource: ResourceId) {
-        if self.rsc(resource).next_role == Role::Unknown {
-            let role = if self.rsc(resource).assigned_to.is_some() { Role::Started } else { Role::Stopped };
-            self.rsc_mut(resource).next_role = role;
+        if self.rsc(resource).placing.next_role == Role::Unknown {
+            let role =
+                if self.rsc(resource).placing.assigned_to.is_some() { Role::Started } else { Role::Stopped };
+            self.set_next_role(resource, role);
         }
         let activity = self.activity(resource);
         for node in self.rsc(resource).dangling_migrations.clone() {
             self.resource_action(resource, Task::Stop, Some(node), false);
         }
-        let chosen = self.rsc(resource).assigned_to;
+        let chosen = self.rsc(resource).placing.assigned_to;
         let mut restart = Restart::default();
         let moving = matches!((activity.current, chosen), (Some(from), Some(to)) if from != to)
-            && self.rsc(resource).next_role >= Role::Started;
+            && self.rsc(resource).placing.next_role >= Role::Started;
         let mut migrating = false;
         if moving {
             migrating = self.may_migrate(resource, activity.current);
@@ -123,16 +124,14 @@ impl<'a> Cluster<'a> {
                 if *migrating
                     && activity.all == 2
                     && activity.current == Some(source)
-                    && known.assigned_to == Some(target) =>
+                    && known.placing.assigned_to == Some(target) =>
             {
                 false
             }
             (Some(_), _) | (_, Some(_)) => {
                 restart.need_stop = true;
                 *migrating = false;
-                let known = self.rsc_mut(resource);
-                known.migration_source = None;
-                known.migration_target = None;
+                self.abandon_migration(resource);
                 false
             }
             _ if matches!(known.requires, Requires::Fencing | Requires::Unfencing) => activity.all > 1,
@@ -157,14 +156,14 @@ impl<'a> Cluster<'a> {
         if known.failed {
             if known.stop_on_fail {
                 restart.need_stop = true;
-            } else if known.next_role == Role::Promoted {
+            } else if known.placing.next_role == Role::Promoted {
                 restart.need_promote = true;
             }
         } else if known.blocked {
             restart.need_stop = true;
         } else if known.role > Role::Started
             && activity.current.is_some()
-            && let Some(chosen) = known.assigned_to
+            && let Some(chosen) = known.placing.assigned_to
         {
             let start = self.resource_action(resource, Task::Start, Some(chosen), true);
             restart.need_stop |= !self.act(start).optional;
@@ -174,7 +173,8 @@ impl<'a> Cluster<'a> {
     /// The steps down to a stop and back to the same role: required, or there for others to require.
     fn plan_restart(&mut self, resource: ResourceId, restart: Restart) {
         let known = self.rsc(resource);
-        let (was, next, blocked, chosen) = (known.role, known.next_role, known.blocked, known.assigned_to);
+        let (was, next, blocked, chosen) =
+            (known.role, known.placing.next_role, known.blocked, known.placing.assigned_to);
         let mut role = was;
         for _ in 0..STEP_LIMIT {
             if role == Role::Stopped {
@@ -203,7 +203,8 @@ impl<'a> Cluster<'a> {
     fn plan_role_change(&mut self, resource: ResourceId, restart: Restart) {
         let mut role = self.rsc(resource).role;
         for _ in 0..STEP_LIMIT {
-            let (next, chosen) = (self.rsc(resource).next_role, self.rsc(resource).assigned_to);
+            let (next, chosen) =
+                (self.rsc(resource).placing.next_role, self.rsc(resource).placing.assigned_to);
             if role == next {
                 break;
             }
@@ -250,8 +251,8 @@ impl<'a> Cluster<'a> {
         let known = self.rsc(resource);
         restart.restarting
             && restart.stop_unexpected
-            && known.next_role > Role::Stopped
-            && known.assigned_to == Some(node)
+            && known.placing.next_role > Role::Stopped
+            && known.placing.assigned_to == Some(node)
     }
 
     fn stop(&mut self, resource: ResourceId, optional: bool, restart: Restart) {
@@ -261,7 +262,7 @@ impl<'a> Cluster<'a> {
                 continue;
             }
             let known = self.rsc(resource);
-            let chosen = known.assigned_to;
+            let chosen = known.placing.assigned_to;
             if let Some(target) = known.migration_target {
                 if target == node && chosen == Some(node) {
                     continue;
@@ -383,7 +384,7 @@ impl<'a> Cluster<'a> {
             );
         }
         for node in self.node_indices() {
-            if !self.rsc(resource).allowed[node.at()].present {
+            if !self.rsc(resource).placing.allowed[node.at()].present {
                 continue;
             }
             let load = self.load_stopped(node);

@@ -57,15 +57,17 @@ impl<'a> Cluster<'a> {
 
     fn probe_clone(&mut self, clone: ResourceId, node: NodeIndex, probing: &Probing) {
         let known = self.rsc(clone);
-        if probing.exclusive[clone.0 as usize] && known.allowed[node.at()].discovery != Discovery::Exclusive {
+        if probing.exclusive[clone.0 as usize]
+            && known.placing.allowed[node.at()].discovery != Discovery::Exclusive
+        {
             // Its instances never run there, and need not be told of that node.
-            self.rsc_mut(clone).allowed[node.at()].present = false;
+            self.drop_node(clone, node);
             return;
         }
         // From here on instances are gone through by number, however their assignment sorted them.
         let mut children = known.children.clone();
         children.sort_by_key(|child| self.rsc(*child).instance);
-        self.rsc_mut(clone).children = children;
+        self.reorder_instances(clone, children);
         let known = self.rsc(clone);
         if known.unique {
             for at in 0..self.rsc(clone).children.len() {
@@ -108,7 +110,7 @@ impl<'a> Cluster<'a> {
             return false;
         }
         let confined = |by: ResourceId| probing.exclusive[by.0 as usize];
-        match known.allowed[node.at()].discovery {
+        match known.placing.allowed[node.at()].discovery {
             Discovery::Never => false,
             Discovery::Exclusive => true,
             Discovery::Always => {
@@ -122,14 +124,16 @@ impl<'a> Cluster<'a> {
         let Some(machine) = self.machine_of(node) else { return false };
         let (known, start) = (self.rsc(machine), (self.top_of(resource), Task::Start));
         if known.role == Role::Stopped {
-            if known.assigned_to.is_some_and(|host| !known.known_on.contains(&host)) {
+            if known.placing.assigned_to.is_some_and(|host| !known.known_on.contains(&host)) {
                 self.order_tasks((machine, Task::Monitor), start, relation::ORDERED);
             }
             return true;
         }
-        let moves = known.assigned_to.is_some_and(|host| !known.running_on.contains(&host));
-        let stops =
-            self.node(node).link.needs_reset || known.failed || known.next_role == Role::Stopped || moves;
+        let moves = known.placing.assigned_to.is_some_and(|host| !known.running_on.contains(&host));
+        let stops = self.node(node).link.needs_reset
+            || known.failed
+            || known.placing.next_role == Role::Stopped
+            || moves;
         if stops {
             self.order_tasks((machine, Task::Stop), start, relation::ORDERED);
         }

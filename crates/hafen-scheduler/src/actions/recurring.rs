@@ -22,8 +22,8 @@ impl<'a> Cluster<'a> {
         if known.blocked || known.maintenance || known.left_alone {
             return;
         }
-        let place = known.assigned_to;
-        let wanted = known.next_role != Role::Stopped || !known.managed;
+        let place = known.placing.assigned_to;
+        let wanted = known.placing.next_role != Role::Stopped || !known.managed;
         let start = place
             .filter(|node| !self.node(*node).maintenance && wanted)
             .map(|node| (self.resource_action(resource, Task::Start, Some(node), true), node));
@@ -79,7 +79,7 @@ impl<'a> Cluster<'a> {
         start: ActionId,
         node: NodeIndex,
     ) {
-        let next = self.rsc(resource).next_role;
+        let next = self.rsc(resource).placing.next_role;
         let here = (resource, node, op.task, op.interval_ms);
         let running = self.active_recurring.contains(&here) && !self.stale_recurring.contains(&here);
         // One without a role watches all of them but the promoted.
@@ -119,7 +119,7 @@ impl<'a> Cluster<'a> {
     fn cancel_for_role(&mut self, resource: ResourceId, op: Recurring, node: NodeIndex) {
         let cancel = self.cancel(resource, node, op.task, op.interval_ms, "changed role");
         let known = self.rsc(resource);
-        let change = match (known.role, known.next_role) {
+        let change = match (known.role, known.placing.next_role) {
             (Role::Started | Role::Unpromoted, Role::Promoted) => Task::Promote,
             (Role::Started | Role::Unpromoted, Role::Stopped) => Task::Stop,
             (Role::Promoted, _) => Task::Demote,
@@ -201,7 +201,7 @@ impl<'a> Cluster<'a> {
     /// Where the resource will be active, nothing watches any more that it is not.
     fn cancel_where_active(&mut self, resource: ResourceId, op: Recurring, node: NodeIndex) {
         let cancel = self.cancel(resource, node, op.task, op.interval_ms, "resource is starting");
-        if matches!(self.rsc(resource).next_role, Role::Started | Role::Unpromoted) {
+        if matches!(self.rsc(resource).placing.next_role, Role::Started | Role::Unpromoted) {
             let flags = relation::UNRUNNABLE_FIRST_BLOCKS;
             self.order(End::Action(cancel), End::Task(resource, Task::Start), flags);
         }

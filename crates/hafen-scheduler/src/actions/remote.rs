@@ -1,44 +1,9 @@
 //! Fencing nodes without a cluster stack, and telling them of maintenance. A guest is fenced by stopping its machine.
 
-use crate::model::{ActionId, Cluster, NodeIndex, ResourceId, Task};
+use crate::model::{ActionId, Cluster, NodeIndex, Task};
 use crate::order::relation::{FIRST_IMPLIES_THEN, ORDERED, UNRUNNABLE_FIRST_BLOCKS};
 
 impl Cluster<'_> {
-    /// Marks a node without a cluster stack for fencing.
-    pub(crate) fn mark_remote_unclean(&mut self, index: NodeIndex, reason: &str) {
-        let connection = self.node(index).link.connection;
-        if self.node(index).left_alone {
-            return;
-        }
-        if let Some(machine) = self.machine_of(index) {
-            if !self.rsc(machine).failed && self.rsc(machine).managed {
-                self.node_mut(index).link.needs_reset = true;
-                self.mark_failed(machine);
-            }
-            return;
-        }
-        // It was a guest, and its machine is gone from the configuration and from all histories.
-        let was_guest = |known: &ResourceId| {
-            self.rsc(*known).orphan && self.rsc(*known).element.attribute("container").is_some()
-        };
-        if let Some(connection) = connection.filter(was_guest) {
-            return self.mark_failed(connection);
-        }
-        let managed = connection.is_none_or(|connection| self.rsc(connection).managed);
-        let node = self.node_mut(index);
-        node.link.needs_reset |= managed;
-        node.unclean = true;
-        node.fence_reason.get_or_insert_with(|| reason.to_owned());
-        self.possible_fencing(index);
-    }
-
-    /// A resource counts as failed, and has to stop.
-    pub(crate) fn mark_failed(&mut self, resource: ResourceId) {
-        let known = self.rsc_mut(resource);
-        known.failed = true;
-        known.stop_on_fail = true;
-    }
-
     /// The pseudo-action at which a guest is known to be off.
     pub(super) fn fencing_of_guest(&mut self, guest: NodeIndex) -> Option<ActionId> {
         let machine = self.machine_of(guest)?;

@@ -49,7 +49,7 @@ impl<'a> Cluster<'a> {
             return;
         }
         for node in self.node_indices() {
-            if !self.rsc(resource).allowed[node.at()].present {
+            if !self.rsc(resource).placing.allowed[node.at()].present {
                 continue;
             }
             let unfencing = self.unfencing_of(node);
@@ -78,7 +78,7 @@ impl<'a> Cluster<'a> {
             return;
         }
         for node in self.node_indices() {
-            if self.rsc(device).allowed[node.at()].present {
+            if self.rsc(device).placing.allowed[node.at()].present {
                 self.require_unfencing(node, reason);
             }
         }

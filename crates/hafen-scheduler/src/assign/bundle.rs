@@ -3,16 +3,47 @@
 use std::collections::BTreeMap;
 
 use crate::ledger::Cause;
-use crate::model::{Cluster, NodeIndex, Replica, ResourceId, Role, Variant};
+use crate::model::{Cluster, Discovery, NodeIndex, Replica, ResourceId, Role, Variant, Weight};
 use crate::score::{self, INFINITY};
 
+/// How much what runs inside prefers its own container's node, before it is bound to it.
+const OWN_NODE_SCORE: i32 = 500;
+
 impl Cluster<'_> {
+    /// The node inside of a container is for one instance alone.
+    pub(crate) fn reserve_node(&mut self, node: NodeIndex, bundle: ResourceId, inside: ResourceId) {
+        self.set_score(bundle, node, 0, Cause::RemoteNode);
+        self.placing_mut(bundle).allowed[node.at()].present = false;
+        for earlier in self.top.iter().flat_map(|top| self.family(*top)).collect::<Vec<_>>() {
+            self.set_score(earlier, node, -INFINITY, Cause::RemoteNode);
+        }
+        for other in self.node_indices() {
+            self.set_score(inside, other, 0, Cause::RemoteNode);
+        }
+        self.placing_mut(inside).allowed.fill(Weight::default());
+        self.add_score(inside, node, OWN_NODE_SCORE, Cause::RemoteNode);
+        self.placing_mut(inside).allowed[node.at()].discovery = Discovery::Exclusive;
+        if let Some(clone) = self.rsc(inside).parent {
+            self.add_score(clone, node, -INFINITY, Cause::RemoteNode);
+            self.placing_mut(clone).allowed[node.at()].discovery = Discovery::Exclusive;
+        }
+    }
+
+    /// Keeps a resource from all nodes without a cluster stack.
+    pub(crate) fn close_remote_nodes(&mut self, resource: ResourceId) {
+        for node in self.node_indices() {
+            if self.node(node).remote {
+                self.set_score(resource, node, -INFINITY, Cause::RemoteNode);
+            }
+        }
+    }
+
     pub(crate) fn assign_bundle(&mut self, bundle: ResourceId, depth: usize) {
         // Pacemaker shows the scores of a bundle again whenever it is asked for.
-        if self.rsc(bundle).assigning {
+        if self.rsc(bundle).placing.assigning {
             return;
         }
-        self.rsc_mut(bundle).assigning = true;
+        self.placing_mut(bundle).assigning = true;
         self.show_scores(bundle, "pcmk__bundle_assign");
         let mut containers: Vec<ResourceId> = self.instances(bundle).collect();
         let mut wishes = BTreeMap::new();
@@ -29,7 +60,7 @@ impl Cluster<'_> {
             }
             self.assign(clone, None, true, depth + 1);
         }
-        let known = self.rsc_mut(bundle);
+        let known = self.placing_mut(bundle);
         known.provisional = false;
         known.assigning = false;
     }
@@ -43,7 +74,7 @@ impl Cluster<'_> {
             return;
         };
         // A remote node takes one connection, so the member that has it connects to the containers there, too.
-        let host = self.rsc(replica.container).assigned_to;
+        let host = self.rsc(replica.container).placing.assigned_to;
         if let Some(outer) = host.and_then(|host| self.node(host).link.connection) {
             self.add_late_colocation("#replica-remote-with-host-remote", connection, outer);
         }
@@ -56,9 +87,9 @@ impl Cluster<'_> {
             }
         }
         let Some(clone) = self.rsc(inside).parent else { return };
-        self.rsc_mut(clone).assigning = true;
+        self.placing_mut(clone).assigning = true;
         self.assign(inside, Some(own), true, depth + 1);
-        self.rsc_mut(clone).assigning = false;
+        self.placing_mut(clone).assigning = false;
     }
 
     /// What is colocated with a bundle goes with its containers.
@@ -68,7 +99,7 @@ impl Cluster<'_> {
         bundle: ResourceId,
         at: usize,
     ) -> i32 {
-        if self.rsc(bundle).provisional {
+        if self.rsc(bundle).placing.provisional {
             return 0;
         }
         let colocation = &self.colocations[at];
@@ -82,7 +113,8 @@ impl Cluster<'_> {
             return deltas.fold(0, score::add);
         }
         let has_role = |container: &ResourceId| {
-            role != Some(Role::Promoted) || self.rsc(self.role_holder(*container)).next_role == Role::Promoted
+            role != Some(Role::Promoted)
+                || self.rsc(self.role_holder(*container)).placing.next_role == Role::Promoted
         };
         let open = containers.into_iter().filter(|container| !self.rsc(*container).blocked).filter(has_role);
         let hosts: Vec<(NodeIndex, i32)> = open.filter_map(|container| self.location(container)).collect();

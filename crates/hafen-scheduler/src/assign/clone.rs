@@ -20,14 +20,14 @@ struct Distribution {
 
 impl<'a> Cluster<'a> {
     pub(crate) fn assign_clone(&mut self, clone: ResourceId, depth: usize) {
-        if !self.rsc(clone).provisional || self.rsc(clone).assigning {
+        if !self.rsc(clone).placing.provisional || self.rsc(clone).placing.assigning {
             return;
         }
         let options = self.rsc(clone).clone.clone().unwrap_or_default();
         if options.promotable {
             self.add_promotion_scores(clone);
         }
-        self.rsc_mut(clone).assigning = true;
+        self.placing_mut(clone).assigning = true;
         for &at in self.this_with(clone).iter() {
             let primary = self.colocations[at].primary;
             self.assign(primary, None, true, depth + 1);
@@ -41,16 +41,17 @@ impl<'a> Cluster<'a> {
         if options.promotable {
             self.choose_promoted(clone);
         }
-        self.rsc_mut(clone).provisional = false;
-        self.rsc_mut(clone).assigning = false;
+        self.placing_mut(clone).provisional = false;
+        self.placing_mut(clone).assigning = false;
     }
 
     /// Spreads the instances of a clone, or the containers of a bundle.
     pub(super) fn assign_instances(&mut self, clone: ResourceId, instances: &[ResourceId], depth: usize) {
         let (max, node_max) =
             self.rsc(clone).clone.as_ref().map_or((0, 0), |options| (options.max, options.node_max));
-        let open =
-            |node: &NodeIndex| self.rsc(clone).allowed[node.at()].present && self.node(*node).available();
+        let open = |node: &NodeIndex| {
+            self.rsc(clone).placing.allowed[node.at()].present && self.node(*node).available()
+        };
         let usable = i32::try_from(self.node_indices().filter(open).count()).unwrap_or(i32::MAX);
         let optimal = (max / usable.max(1)).max(1);
         let mut spread = Distribution { clone, node_max, counts: vec![0; self.nodes.len()] };
@@ -65,7 +66,7 @@ impl<'a> Cluster<'a> {
             }
         }
         for &instance in instances {
-            if !self.rsc(instance).provisional {
+            if !self.rsc(instance).placing.provisional {
                 continue;
             }
             if assigned >= max {
@@ -79,11 +80,11 @@ impl<'a> Cluster<'a> {
     /// Where an instance runs, if it may stay there.
     fn preferred_node(&self, spread: &Distribution, instance: ResourceId, optimal: i32) -> Option<NodeIndex> {
         let known = self.rsc(instance);
-        if !known.provisional || known.failed {
+        if !known.placing.provisional || known.failed {
             return None;
         }
         let here = self.active_node(instance)?;
-        let weight = self.rsc(spread.clone).allowed[here.at()];
+        let weight = self.rsc(spread.clone).placing.allowed[here.at()];
         let crowded = weight.present && spread.counts[here.at()] >= optimal;
         (self.node(here).available() && !crowded).then_some(here)
     }
@@ -98,28 +99,29 @@ impl<'a> Cluster<'a> {
         left: i32,
         depth: usize,
     ) -> bool {
-        let weight = self.rsc(instance).allowed[here.at()];
+        let weight = self.rsc(instance).placing.allowed[here.at()];
         if !weight.present || weight.score < 0 || !self.node(here).available() {
             return false;
         }
         let counts = spread.counts.clone();
         let family = self.family(instance);
-        let saved: Vec<Vec<Weight>> = family.iter().map(|member| self.rsc(*member).allowed.clone()).collect();
+        let saved: Vec<Vec<Weight>> =
+            family.iter().map(|member| self.rsc(*member).placing.allowed.clone()).collect();
         let mut stays = false;
         for _ in 0..left {
-            let mark = self.journal.mark();
+            let mark = self.assignment.0.journal.mark();
             let chosen = self.assign_instance(spread, instance, Some(here), depth);
             if chosen == Some(here) {
                 stays = true;
                 break;
             }
             for (member, allowed) in family.iter().zip(&saved) {
-                self.rsc_mut(*member).allowed.clone_from(allowed);
-                self.journal.revert(mark, *member);
+                self.placing_mut(*member).allowed.clone_from(allowed);
+                self.assignment.0.journal.revert(mark, *member);
             }
             if chosen.is_none() {
                 // The members of a group have had their chance with that.
-                let known = self.rsc_mut(instance);
+                let known = self.placing_mut(instance);
                 known.provisional = true;
                 break;
             }
@@ -139,7 +141,7 @@ impl<'a> Cluster<'a> {
         prefer: Option<NodeIndex>,
         depth: usize,
     ) -> Option<NodeIndex> {
-        if self.rsc(instance).assigning {
+        if self.rsc(instance).placing.assigning {
             return None;
         }
         self.close_nodes(spread, instance);
@@ -156,7 +158,7 @@ impl<'a> Cluster<'a> {
             std::iter::once(instance).chain(self.rsc(instance).children.iter().copied()).collect();
         let orphan = self.rsc(instance).orphan;
         for node in self.node_indices() {
-            let weight = self.rsc(spread.clone).allowed[node.at()];
+            let weight = self.rsc(spread.clone).placing.allowed[node.at()];
             let cause = if orphan || !self.node(node).available() || !weight.present || weight.score < 0 {
                 Cause::NodeClosed
             } else if spread.counts[node.at()] >= spread.node_max {
@@ -164,7 +166,7 @@ impl<'a> Cluster<'a> {
             } else {
                 continue;
             };
-            if self.rsc(instance).allowed[node.at()].present {
+            if self.rsc(instance).placing.allowed[node.at()].present {
                 for &member in &members {
                     self.set_score(member, node, -INFINITY, cause);
                 }
@@ -176,7 +178,7 @@ impl<'a> Cluster<'a> {
         let mut instances = self.rsc(clone).children.clone();
         let mut wishes = BTreeMap::new();
         instances.sort_by(|left, right| self.compare_instances(*left, *right, &mut wishes));
-        self.rsc_mut(clone).children = instances;
+        self.reorder_instances(clone, instances);
     }
 
     /// Which instance is looked after first: those that run, where they may stay.
@@ -193,7 +195,7 @@ impl<'a> Cluster<'a> {
         }
         let place = |instance: ResourceId| {
             let node = self.active_node(instance);
-            let weight = |node: NodeIndex| self.rsc(instance).allowed[node.at()];
+            let weight = |node: NodeIndex| self.rsc(instance).placing.allowed[node.at()];
             let allowed = node.is_none_or(|node| weight(node).present && weight(node).score >= 0);
             (allowed, node.filter(|_| allowed))
         };
@@ -221,7 +223,7 @@ impl<'a> Cluster<'a> {
     /// An instance's priority, or what has taken its place.
     fn rank(&self, instance: ResourceId) -> i32 {
         let known = self.rsc(instance);
-        if self.is_promotable_part(instance) { known.promotion_priority } else { known.priority }
+        if self.is_promotable_part(instance) { known.placing.promotion_priority } else { known.priority }
     }
 
     /// What all that an instance is colocated with thinks of the node where it runs.

@@ -1,7 +1,7 @@
 //! What an assigned resource means for those that are colocated with it.
 
 use crate::ledger::{Cause, Change};
-use crate::model::{Cluster, Colocation, Node, NodeIndex, ResourceId, Role, Variant, Weight};
+use crate::model::{Cluster, Colocation, NodeFacts, NodeIndex, ResourceId, Role, Variant, Weight};
 use crate::score::{self, INFINITY};
 
 /// What a colocation decides about its dependent.
@@ -26,9 +26,9 @@ impl<'a> Cluster<'a> {
     /// The node whose attributes count in a colocation for a resource on `node`. What runs inside of a bundle is where its
     /// container is.
     pub(super) fn colocation_node(&self, node: NodeIndex, resource: ResourceId) -> Option<NodeIndex> {
-        match self.node(node) {
-            Node { guest: false, .. } => Some(node),
-            Node { bundled: true, .. }
+        match **self.node(node) {
+            NodeFacts { guest: false, .. } => Some(node),
+            NodeFacts { bundled: true, .. }
                 if self.clone_of(resource).is_some_and(|clone| self.rsc(clone).bundle.is_some()) =>
             {
                 self.host_of(node, false)
@@ -78,17 +78,17 @@ impl<'a> Cluster<'a> {
         let primary = colocation.primary;
         let may_fail = colocation.dependent_role >= Some(Role::Promoted)
             || (colocation.score < 0 && colocation.score > -INFINITY);
-        let saved = may_fail.then(|| self.rsc(resource).allowed.clone());
-        if self.rsc(primary).provisional {
+        let saved = may_fail.then(|| self.rsc(resource).placing.allowed.clone());
+        if self.rsc(primary).placing.provisional {
             self.assign(primary, None, true, depth + 1);
         }
-        let mark = self.journal.mark();
+        let mark = self.assignment.0.journal.mark();
         self.colocate(resource, primary, at);
         if let Some(saved) = saved
-            && !self.any_available(&self.rsc(resource).allowed)
+            && !self.any_available(&self.rsc(resource).placing.allowed)
         {
-            self.rsc_mut(resource).allowed = saved;
-            self.journal.revert(mark, resource);
+            self.placing_mut(resource).allowed = saved;
+            self.assignment.0.journal.revert(mark, resource);
         }
     }
 
@@ -127,7 +127,7 @@ impl<'a> Cluster<'a> {
                 Affects::Promotion => self.colocate_promotion(dependent, primary, at),
             },
             Variant::Group => {
-                if self.rsc(primary).provisional {
+                if self.rsc(primary).placing.provisional {
                     return 0;
                 }
                 let score = self.colocations[at].score;
@@ -156,20 +156,20 @@ impl<'a> Cluster<'a> {
         preview: bool,
     ) -> Affects {
         let colocation = &self.colocations[at];
-        if !preview && self.rsc(primary).provisional {
+        if !preview && self.rsc(primary).placing.provisional {
             return Affects::Nothing;
         }
         let known = self.rsc(dependent);
         if colocation.dependent_role >= Some(Role::Unpromoted) {
             let holder = self.role_holder(dependent);
-            if !self.rsc(holder).provisional && self.in_promotable(holder) {
+            if !self.rsc(holder).placing.provisional && self.in_promotable(holder) {
                 return Affects::Promotion;
             }
         }
         let other_role = |wanted: Option<Role>, resource: ResourceId| {
-            wanted.is_some_and(|wanted| wanted != self.rsc(self.role_holder(resource)).next_role)
+            wanted.is_some_and(|wanted| wanted != self.rsc(self.role_holder(resource)).placing.next_role)
         };
-        if !preview && !known.provisional
+        if !preview && !known.placing.provisional
             || other_role(colocation.dependent_role, dependent)
             || other_role(colocation.primary_role, primary)
         {
@@ -180,14 +180,14 @@ impl<'a> Cluster<'a> {
 
     fn colocate_placement(&mut self, dependent: ResourceId, primary: ResourceId, at: usize) {
         let amount = self.colocations[at].score;
-        let place = self.rsc(primary).assigned_to;
+        let place = self.rsc(primary).placing.assigned_to;
         if place.is_none() && amount < 0 {
             return;
         }
-        let saved = (amount.abs() < INFINITY).then(|| self.rsc(dependent).allowed.clone());
-        let mark = self.journal.mark();
+        let saved = (amount.abs() < INFINITY).then(|| self.rsc(dependent).placing.allowed.clone());
+        let mark = self.assignment.0.journal.mark();
         for node in self.node_indices() {
-            if !self.rsc(dependent).allowed[node.at()].present {
+            if !self.rsc(dependent).placing.allowed[node.at()].present {
                 continue;
             }
             let together = place
@@ -202,18 +202,18 @@ impl<'a> Cluster<'a> {
             self.add_score(dependent, node, change, Cause::Colocation(at));
         }
         if let Some(saved) = saved
-            && !self.any_available(&self.rsc(dependent).allowed)
+            && !self.any_available(&self.rsc(dependent).placing.allowed)
         {
-            self.rsc_mut(dependent).allowed = saved;
-            self.journal.revert(mark, dependent);
+            self.placing_mut(dependent).allowed = saved;
+            self.assignment.0.journal.revert(mark, dependent);
         }
     }
 
     /// An instance that is placed: whether it is promoted.
     fn colocate_promotion(&mut self, dependent: ResourceId, primary: ResourceId, at: usize) -> i32 {
         let colocation = &self.colocations[at];
-        let Some(here) = self.rsc(dependent).assigned_to else { return 0 };
-        let there = self.rsc(primary).assigned_to;
+        let Some(here) = self.rsc(dependent).placing.assigned_to else { return 0 };
+        let there = self.rsc(primary).placing.assigned_to;
         let amount =
             if there.is_none_or(|there| !self.same_place(colocation, (dependent, here), (primary, there))) {
                 if colocation.score < INFINITY || colocation.dependent_role != Some(Role::Promoted) {
@@ -222,7 +222,7 @@ impl<'a> Cluster<'a> {
                 -INFINITY
             } else if colocation
                 .primary_role
-                .is_some_and(|role| role != self.rsc(self.role_holder(primary)).next_role)
+                .is_some_and(|role| role != self.rsc(self.role_holder(primary)).placing.next_role)
             {
                 return 0;
             } else if colocation.dependent_role == Some(Role::Unpromoted) {
@@ -235,14 +235,14 @@ impl<'a> Cluster<'a> {
     }
 
     fn colocate_with_clone(&mut self, dependent: ResourceId, primary: ResourceId, at: usize) -> i32 {
-        if self.rsc(primary).provisional {
+        if self.rsc(primary).placing.provisional {
             return 0;
         }
         let colocation = &self.colocations[at];
         let (score, role) = (colocation.score, colocation.primary_role);
         let promotable = self.rsc(primary).clone.as_ref().is_some_and(|options| options.promotable);
         if promotable && role.is_some() {
-            if self.rsc(dependent).provisional {
+            if self.rsc(dependent).placing.provisional {
                 self.colocate_with_role(dependent, primary, at);
                 return 0;
             }
@@ -303,7 +303,7 @@ impl<'a> Cluster<'a> {
         with_scores: bool,
     ) {
         for node in self.node_indices() {
-            if !self.rsc(resource).allowed[node.at()].present {
+            if !self.rsc(resource).placing.allowed[node.at()].present {
                 continue;
             }
             let colocation = &self.colocations[at];
@@ -336,7 +336,7 @@ impl<'a> Cluster<'a> {
         }
         for (place, _) in places {
             for node in self.node_indices() {
-                if self.rsc(dependent).allowed[node.at()].present
+                if self.rsc(dependent).placing.allowed[node.at()].present
                     && self.same_place(&self.colocations[at], (dependent, node), (primary, place))
                 {
                     self.add_score(dependent, node, score, Cause::Colocation(at));
@@ -347,7 +347,7 @@ impl<'a> Cluster<'a> {
 
     /// An instance that is placed is promoted where an instance of the other clone has the wanted role.
     fn colocate_promotion_with_role(&mut self, dependent: ResourceId, primary: ResourceId, at: usize) -> i32 {
-        let Some(here) = self.rsc(dependent).assigned_to else { return 0 };
+        let Some(here) = self.rsc(dependent).placing.assigned_to else { return 0 };
         let (score, role) = (self.colocations[at].score, self.colocations[at].primary_role);
         let amount = match self.compatible_instance(dependent, primary, role, false) {
             Some(_) => score,

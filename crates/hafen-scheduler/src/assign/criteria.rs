@@ -18,16 +18,22 @@ impl<'a> Cluster<'a> {
 
     /// Adds to a score of a resource. A node that was not in its table now is.
     pub(crate) fn add_score(&mut self, resource: ResourceId, node: NodeIndex, amount: i32, cause: Cause) {
-        let weight = &mut self.resources[resource.0 as usize].allowed[node.at()];
+        let weight = &mut self.resources[resource.0 as usize].placing.0.allowed[node.at()];
         weight.present = true;
-        self.journal.write(&mut weight.score, Some(resource), node, Change::Add(amount), cause);
+        self.assignment.0.journal.write(&mut weight.score, Some(resource), node, Change::Add(amount), cause);
     }
 
     /// Replaces a score of a resource, if the node is in its table.
     pub(crate) fn set_score(&mut self, resource: ResourceId, node: NodeIndex, value: i32, cause: Cause) {
-        let weight = &mut self.resources[resource.0 as usize].allowed[node.at()];
+        let weight = &mut self.resources[resource.0 as usize].placing.0.allowed[node.at()];
         if weight.present && weight.score != value {
-            self.journal.write(&mut weight.score, Some(resource), node, Change::Set(value), cause);
+            self.assignment.0.journal.write(
+                &mut weight.score,
+                Some(resource),
+                node,
+                Change::Set(value),
+                cause,
+            );
         }
     }
 
@@ -38,7 +44,7 @@ impl<'a> Cluster<'a> {
         }
         let basis = self.node(node).score;
         for member in self.family(resource) {
-            if basis != 0 && !self.rsc(member).allowed[node.at()].present {
+            if basis != 0 && !self.rsc(member).placing.allowed[node.at()].present {
                 self.add_score(member, node, basis, Cause::NodeScore);
             }
             self.add_score(member, node, amount, cause);
@@ -59,18 +65,15 @@ impl<'a> Cluster<'a> {
 
     fn apply_location(&mut self, at: usize) {
         if self.locations[at].role == Some(Role::Promoted) {
-            if let Some(clone) = self.bundled_clone(self.locations[at].resource) {
-                self.rsc_mut(clone).locations.push(at);
-            }
             return;
         }
-        let nodes = std::mem::take(&mut self.locations[at].nodes);
         let discovery = self.locations[at].discovery;
         let mut open = vec![(self.locations[at].resource, true)];
         while let Some((resource, scored)) = open.pop() {
-            for &(node, amount) in &nodes {
+            for place in 0..self.locations[at].nodes.len() {
+                let (node, amount) = self.locations[at].nodes[place];
                 self.add_score(resource, node, if scored { amount } else { 0 }, Cause::Location(at));
-                let weight = &mut self.rsc_mut(resource).allowed[node.at()];
+                let weight = &mut self.placing_mut(resource).allowed[node.at()];
                 if discovery != Discovery::Always && weight.discovery != Discovery::Exclusive {
                     weight.discovery = discovery;
                 }
@@ -85,7 +88,6 @@ impl<'a> Cluster<'a> {
             let parts = self.rsc(resource).children.iter().enumerate();
             open.extend(parts.map(|(place, part)| (*part, scored && (all || place == 0))));
         }
-        self.locations[at].nodes = nodes;
     }
 
     /// Turns the nodes' health into preferences of everything.
@@ -130,25 +132,10 @@ impl<'a> Cluster<'a> {
             if known.variant != Variant::Primitive || !known.managed || known.stickiness < 1 {
                 continue;
             }
-            if self.properties.symmetric || known.allowed[node.at()].present {
+            if self.properties.symmetric || known.placing.allowed[node.at()].present {
                 self.add_score(resource, node, known.stickiness, Cause::Stickiness);
             }
         }
-    }
-
-    /// What runs on a host that leaves cleanly is locked to it, unless it is a fence device.
-    fn lock_to_leaving_node(&mut self, resource: ResourceId) {
-        let known = self.rsc(resource);
-        let [node] = known.running_on[..] else { return };
-        let leaving = self.node(node).shutdown && !self.node(node).unclean;
-        if !leaving || known.class == "stonith" {
-            return;
-        }
-        let asked = self.node(node).attributes.get("shutdown").and_then(|time| score::leading_integer(time));
-        let since = asked.filter(|time| *time > 1).unwrap_or(self.now);
-        let known = self.rsc_mut(resource);
-        known.lock_node = Some(node);
-        known.lock_time = since;
     }
 
     /// What a host that has left still holds is kept from all others. Parts of clones and bundles are never held.
@@ -167,9 +154,7 @@ impl<'a> Cluster<'a> {
                 Some(node) if !self.rsc(resource).running_on.is_empty() => {
                     // It runs in spite of its lock, and is left in peace: the lock is forgotten.
                     self.resource_action(resource, Task::LrmDelete, Some(node), false);
-                    let known = self.rsc_mut(resource);
-                    known.lock_node = None;
-                    known.lock_time = 0;
+                    self.unlock(resource);
                 }
                 Some(_) => {}
                 None => self.lock_to_leaving_node(resource),
@@ -177,7 +162,7 @@ impl<'a> Cluster<'a> {
             let Some(node) = self.rsc(resource).lock_node else { continue };
             if limit > 0 {
                 let due = self.rsc(resource).lock_time.saturating_add(limit).saturating_add(1);
-                self.next_change.note(self.now, due);
+                self.recheck_at(due);
             }
             for other in self.node_indices() {
                 if other != node {
@@ -197,7 +182,7 @@ impl<'a> Cluster<'a> {
                 continue;
             }
             for node in self.node_indices() {
-                if self.rsc(resource).allowed[node.at()].discovery != Discovery::Exclusive {
+                if self.rsc(resource).placing.allowed[node.at()].discovery != Discovery::Exclusive {
                     self.set_score(resource, node, -INFINITY, Cause::ExclusiveDiscovery);
                 }
             }

@@ -1,19 +1,10 @@
 //! Which colocations concern a resource, and in which order they count.
 
-use std::cmp::{Ordering, Reverse};
 use std::rc::Rc;
 
+pub(super) use crate::input::colocations::Side;
 use crate::model::{Cluster, Colocation, Replica, ResourceId, Variant};
 use crate::score::INFINITY;
-
-/// The end of a colocation from which one looks.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Side {
-    /// Colocations in which the resource is the dependent: "this with".
-    Dependent,
-    /// Colocations in which the resource is the primary: "with this".
-    Primary,
-}
 
 impl<'a> Cluster<'a> {
     /// Adds the colocations that groups, containers and bundles imply, and puts all colocations in their order.
@@ -43,7 +34,7 @@ impl<'a> Cluster<'a> {
     pub(super) fn add_late_colocation(&mut self, id: &str, dependent: ResourceId, primary: ResourceId) {
         self.add_internal_colocation(id, dependent, primary, INFINITY, true);
         for resource in [dependent, primary] {
-            if let Some(lists) = self.colocation_lists.get_mut(resource.0 as usize) {
+            if let Some(lists) = self.assignment.0.colocation_lists.get_mut(resource.0 as usize) {
                 *lists = [None, None];
             }
         }
@@ -71,64 +62,6 @@ impl<'a> Cluster<'a> {
         });
     }
 
-    pub(crate) fn rank_colocations(&mut self) {
-        for side in [Side::Dependent, Side::Primary] {
-            let mut order: Vec<usize> = (0..self.colocations.len()).collect();
-            order.sort_by(|left, right| self.compare_colocations(*left, *right, side));
-            let mut rank = 0;
-            for (place, &at) in order.iter().enumerate() {
-                if place > 0 && self.compare_colocations(order[place - 1], at, side).is_ne() {
-                    rank += 1;
-                }
-                match side {
-                    Side::Dependent => self.colocations[at].rank.0 = rank,
-                    Side::Primary => self.colocations[at].rank.1 = rank,
-                }
-            }
-        }
-        for resource in self.resource_ids() {
-            let mut this_with = std::mem::take(&mut self.rsc_mut(resource).this_with);
-            self.put_in_order(&mut this_with, Side::Dependent);
-            self.rsc_mut(resource).this_with = this_with;
-            let mut with_this = std::mem::take(&mut self.rsc_mut(resource).with_this);
-            self.put_in_order(&mut with_this, Side::Primary);
-            self.rsc_mut(resource).with_this = with_this;
-        }
-    }
-
-    /// By what is at the other end: priority, then clones before groups before primitives; then its id.
-    fn compare_colocations(&self, left: usize, right: usize, side: Side) -> Ordering {
-        let key = |at: usize| {
-            let colocation = &self.colocations[at];
-            let other = match side {
-                Side::Dependent => self.rsc(colocation.primary),
-                Side::Primary => self.rsc(colocation.dependent),
-            };
-            let kind = match other.variant {
-                Variant::Bundle => -1,
-                Variant::Clone if other.clone.as_ref().is_some_and(|options| options.promotable) => 0,
-                Variant::Clone => 1,
-                Variant::Group => 2,
-                Variant::Primitive => 3,
-            };
-            (Reverse(other.priority), kind, other.id.as_str())
-        };
-        key(left).cmp(&key(right))
-    }
-
-    fn rank_of(&self, at: usize, side: Side) -> u32 {
-        match side {
-            Side::Dependent => self.colocations[at].rank.0,
-            Side::Primary => self.colocations[at].rank.1,
-        }
-    }
-
-    /// Of colocations that rank alike, the one that came last counts first.
-    fn put_in_order(&self, list: &mut [usize], side: Side) {
-        list.reverse();
-        list.sort_by_key(|at| self.rank_of(*at, side));
-    }
-
     /// Adds colocations that are in order to such a list; each comes before those that rank alike.
     fn merge(&self, list: &mut Vec<usize>, more: impl Iterator<Item = usize>, side: Side) {
         if list.is_empty() {
@@ -154,15 +87,15 @@ impl<'a> Cluster<'a> {
 
     fn list(&mut self, resource: ResourceId, side: Side) -> Rc<[usize]> {
         let at = resource.0 as usize;
-        if self.colocation_lists.len() <= at {
-            self.colocation_lists.resize(self.resources.len().max(at + 1), [None, None]);
+        if self.assignment.0.colocation_lists.len() <= at {
+            self.assignment.0.colocation_lists.resize(self.resources.len().max(at + 1), [None, None]);
         }
-        if let Some(known) = &self.colocation_lists[at][side as usize] {
+        if let Some(known) = &self.assignment.0.colocation_lists[at][side as usize] {
             return Rc::clone(known);
         }
         let list = self.make_list(resource, side);
         if !self.depends_on_earlier_members(resource, side) && self.bundle_of(resource).is_none() {
-            self.colocation_lists[at][side as usize] = Some(Rc::clone(&list));
+            self.assignment.0.colocation_lists[at][side as usize] = Some(Rc::clone(&list));
         }
         list
     }
@@ -194,8 +127,8 @@ impl<'a> Cluster<'a> {
     fn shares_colocations_of_bundle(&self, part: ResourceId) -> bool {
         let known = self.rsc(part);
         match (&known.clone, known.parent) {
-            (Some(options), _) => options.chooses_roles,
-            (None, Some(_)) => self.in_promotable(part) && !known.provisional,
+            (Some(_), _) => known.placing.chooses_roles,
+            (None, Some(_)) => self.in_promotable(part) && !known.placing.provisional,
             (None, None) => self.replica_of(part).is_some_and(|replica| replica.container == part),
         }
     }

@@ -14,12 +14,87 @@ mod tickets;
 mod utilization;
 mod wishes;
 
-use crate::model::{Cluster, NodeIndex, Placement, ResourceId, Role, Variant};
+use crate::ledger::{Cause, Change, Journal};
+use crate::model::{
+    Amounts, Assignment, Cluster, Facts, NodeIndex, Placement, Placing, ResourceId, Role, Usage, Variant,
+    Weight,
+};
+use crate::run::Options;
+use crate::score::INFINITY;
+use crate::score_rows::ScoreRow;
 
 /// Colocation chains are followed this deep before a dependent stops waiting for what it depends on.
 pub(crate) const DEPTH_LIMIT: usize = 800;
 
+/// What the assignment has found. Anything may read it, and only this module can write it.
+#[derive(Clone, Debug, Default)]
+pub struct Sealed<T>(T);
+
+impl<T> std::ops::Deref for Sealed<T> {
+    type Target = T;
+
+    #[inline]
+    fn deref(&self) -> &T {
+        &self.0
+    }
+}
+
+/// An assignment that has done nothing yet.
+pub(crate) fn begin(options: Options) -> Sealed<Assignment> {
+    Sealed(Assignment {
+        journal: Journal::new(options.explain),
+        want_scores: options.scores,
+        want_utilization: options.utilization,
+        ..Assignment::default()
+    })
+}
+
+/// A node with all of its capacity left.
+pub(crate) fn unused(utilization: Amounts) -> Sealed<Usage> {
+    Sealed(Usage { utilization, ..Usage::default() })
+}
+
 impl<'a> Cluster<'a> {
+    fn placing_mut(&mut self, resource: ResourceId) -> &mut Placing {
+        &mut self.resources[resource.0 as usize].placing.0
+    }
+
+    fn usage_mut(&mut self, node: NodeIndex) -> &mut Usage {
+        &mut self.nodes[node.at()].usage.0
+    }
+
+    /// The scores that a new resource starts with.
+    pub(crate) fn first_placing(&mut self, handle: ResourceId, resource: &Facts<'a>) -> Sealed<Placing> {
+        let mut allowed = vec![Weight::default(); self.nodes.len()];
+        let symmetric = self.properties.symmetric;
+        // The connection to a guest goes wherever its machine may.
+        if symmetric || resource.is_connection() && resource.meta.contains_key("container") {
+            for ((weight, node), at) in allowed.iter_mut().zip(&self.nodes).zip(0..) {
+                weight.present = !(node.latent || node.bundled && symmetric);
+                if weight.present && node.score != 0 {
+                    let (journal, change) = (&mut self.assignment.0.journal, Change::Add(node.score));
+                    journal.write(&mut weight.score, Some(handle), NodeIndex(at), change, Cause::NodeScore);
+                }
+            }
+        }
+        let (next_role, promotion_index) = (Role::Unknown, -INFINITY);
+        Sealed(Placing { allowed, next_role, provisional: true, promotion_index, ..Placing::default() })
+    }
+
+    /// Settles or limits the role that a resource is to have: its configuration and its failures do that, too.
+    pub(crate) fn set_next_role(&mut self, resource: ResourceId, role: Role) {
+        self.placing_mut(resource).next_role = role;
+    }
+
+    /// A resource has nothing to do with a node, not even a score there.
+    pub(crate) fn drop_node(&mut self, resource: ResourceId, node: NodeIndex) {
+        self.placing_mut(resource).allowed[node.at()].present = false;
+    }
+
+    pub(crate) fn take_score_rows(&mut self) -> Vec<ScoreRow> {
+        std::mem::take(&mut self.assignment.0.score_rows)
+    }
+
     /// Assigns everything.
     pub(crate) fn assign_all(&mut self) {
         if self.properties.placement != Placement::Default {
@@ -44,7 +119,7 @@ impl<'a> Cluster<'a> {
         depth: usize,
     ) -> Option<NodeIndex> {
         if depth > DEPTH_LIMIT {
-            return self.rsc(resource).assigned_to;
+            return self.rsc(resource).placing.assigned_to;
         }
         match self.rsc(resource).variant {
             Variant::Primitive => self.assign_primitive(resource, prefer, stop_if_fail, depth),
@@ -79,41 +154,42 @@ impl<'a> Cluster<'a> {
             // A guest may be off now: what is placed there waits for its start.
             let place = self.node(*node);
             let is_open = place.available() || place.guest && !place.left_alone;
-            force || (self.rsc(resource).allowed[node.at()].score >= 0 && is_open)
+            force || (self.rsc(resource).placing.allowed[node.at()].score >= 0 && is_open)
         };
         let chosen = node.filter(usable);
         self.unplace(resource);
-        self.rsc_mut(resource).provisional = false;
-        self.journal.decide(resource, chosen);
+        self.placing_mut(resource).provisional = false;
+        self.assignment.0.journal.decide(resource, chosen);
         let Some(node) = chosen else {
             if stop_if_fail {
-                self.rsc_mut(resource).next_role = Role::Stopped;
+                self.placing_mut(resource).next_role = Role::Stopped;
                 self.give_up_actions(resource);
             }
             return;
         };
         let basis = self.node(node).score;
-        let known = self.rsc_mut(resource);
-        known.assigned_score = if known.managed { known.allowed[node.at()].score } else { basis };
+        let managed = self.rsc(resource).managed;
+        let known = self.placing_mut(resource);
+        known.assigned_score = if managed { known.allowed[node.at()].score } else { basis };
         known.assigned_to = Some(node);
-        self.node_mut(node).load += 1;
-        self.node_mut(node).assigned.push(resource);
+        self.usage_mut(node).load += 1;
+        self.usage_mut(node).assigned.push(resource);
         self.consume_utilization(resource, node);
         self.show_utilization(resource, node);
     }
 
     /// Takes an assignment back, with those of its parts.
     pub(crate) fn unplace(&mut self, resource: ResourceId) {
-        self.rsc_mut(resource).provisional = true;
+        self.placing_mut(resource).provisional = true;
         if self.rsc(resource).variant == Variant::Group {
-            self.rsc_mut(resource).assigned_to = None;
+            self.placing_mut(resource).assigned_to = None;
             for part in self.rsc(resource).children.clone() {
                 self.unplace(part);
             }
             return;
         }
-        if let Some(node) = self.rsc_mut(resource).assigned_to.take() {
-            let known = self.node_mut(node);
+        if let Some(node) = self.placing_mut(resource).assigned_to.take() {
+            let known = self.usage_mut(node);
             known.load = known.load.saturating_sub(1);
             if let Some(at) = known.assigned.iter().rposition(|other| *other == resource) {
                 known.assigned.remove(at);
@@ -126,14 +202,14 @@ impl<'a> Cluster<'a> {
     pub(crate) fn location(&self, resource: ResourceId) -> Option<(NodeIndex, i32)> {
         let known = self.rsc(resource);
         if known.children.is_empty() {
-            return Some((known.assigned_to?, known.assigned_score));
+            return Some((known.placing.assigned_to?, known.placing.assigned_score));
         }
         let mut found = None;
         for member in self.family(resource) {
             let known = self.rsc(member);
-            match (known.assigned_to, found) {
+            match (known.placing.assigned_to, found) {
                 (Some(node), None) if known.children.is_empty() => {
-                    found = Some((node, known.assigned_score));
+                    found = Some((node, known.placing.assigned_score));
                 }
                 (Some(node), Some((other, _))) if known.children.is_empty() && node != other => {
                     return None;
@@ -148,7 +224,7 @@ impl<'a> Cluster<'a> {
     pub(crate) fn assigned_nodes(&self, resource: ResourceId) -> Vec<NodeIndex> {
         let mut nodes = Vec::new();
         for member in self.family(resource) {
-            if let Some(node) = self.rsc(member).assigned_to
+            if let Some(node) = self.rsc(member).placing.assigned_to
                 && !nodes.contains(&node)
             {
                 nodes.push(node);

@@ -14,24 +14,24 @@ impl<'a> Cluster<'a> {
     ) -> Option<NodeIndex> {
         let parent = self.rsc(resource).parent.or(self.rsc(resource).bundle);
         if let Some(parent) = parent
-            && !self.rsc(parent).assigning
+            && !self.rsc(parent).placing.assigning
         {
             self.assign(parent, prefer, stop_if_fail, depth + 1);
         }
-        if !self.rsc(resource).provisional {
-            return self.rsc(resource).assigned_to;
+        if !self.rsc(resource).placing.provisional {
+            return self.rsc(resource).placing.assigned_to;
         }
-        if self.rsc(resource).assigning {
+        if self.rsc(resource).placing.assigning {
             return None;
         }
-        self.rsc_mut(resource).assigning = true;
+        self.placing_mut(resource).assigning = true;
         self.apply_colocations(resource, depth);
         self.limit_role(resource);
         self.show_scores(resource, "pcmk__primitive_assign");
         self.decide(resource, prefer, stop_if_fail);
-        self.rsc_mut(resource).assigning = false;
+        self.placing_mut(resource).assigning = false;
         self.follow_connection(resource);
-        self.rsc(resource).assigned_to
+        self.rsc(resource).placing.assigned_to
     }
 
     /// What is mandatory first, so that as much of it as possible is kept.
@@ -53,25 +53,25 @@ impl<'a> Cluster<'a> {
 
     fn limit_role(&mut self, resource: ResourceId) {
         let known = self.rsc(resource);
-        if known.next_role == Role::Stopped {
+        if known.placing.next_role == Role::Stopped {
             self.ban_everywhere(resource, Cause::Stopped);
-        } else if known.next_role > known.role
+        } else if known.placing.next_role > known.role
             && !self.properties.have_quorum
             && self.properties.no_quorum == NoQuorumPolicy::Freeze
         {
             let role = known.role;
-            self.rsc_mut(resource).next_role = role;
+            self.placing_mut(resource).next_role = role;
         }
     }
 
     fn decide(&mut self, resource: ResourceId, prefer: Option<NodeIndex>, stop_if_fail: bool) {
         if self.hold_still {
-            self.rsc_mut(resource).managed = false;
+            self.stop_managing(resource);
         }
         if !self.rsc(resource).managed {
             let here = self.active_node(resource);
             let role = self.rsc(resource).role;
-            self.rsc_mut(resource).next_role = role;
+            self.placing_mut(resource).next_role = role;
             self.place(resource, here, true, stop_if_fail);
         } else if self.properties.stop_all {
             self.place(resource, None, true, stop_if_fail);
@@ -83,7 +83,7 @@ impl<'a> Cluster<'a> {
     /// Decides on a node: the preferred one when nothing is better, else the best.
     fn place_best(&mut self, resource: ResourceId, prefer: Option<NodeIndex>, stop_if_fail: bool) {
         let roomiest = self.ban_where_too_small(resource);
-        if !self.rsc(resource).provisional {
+        if !self.rsc(resource).placing.provisional {
             return;
         }
         let chosen = self.choose(resource, prefer.or(roomiest));
@@ -95,9 +95,9 @@ impl<'a> Cluster<'a> {
         let current = self.active_node(resource);
         let nodes = self.sorted_nodes(resource, current);
         let best = *nodes.first()?;
-        let score = |node: NodeIndex| known.allowed[node.at()].score;
+        let score = |node: NodeIndex| known.placing.allowed[node.at()].score;
         if let Some(prefer) = prefer
-            && known.allowed[prefer.at()].present
+            && known.placing.allowed[prefer.at()].present
             && score(prefer) >= score(best).max(0)
             && self.node(prefer).available()
         {
@@ -113,7 +113,7 @@ impl<'a> Cluster<'a> {
             && score(best) > 0
             && self.node(best).available()
             && self.node(here).available()
-            && known.allowed[here.at()].present
+            && known.placing.allowed[here.at()].present
             && score(here) == score(best)
         {
             return Some(here);

@@ -24,7 +24,7 @@ impl<'a> Cluster<'a> {
         if !self.counts_for_promotion(resource, node) {
             return None;
         }
-        let holder = self.attribute_holder(node, resource, known.provisional)?;
+        let holder = self.attribute_holder(node, resource, known.placing.provisional)?;
         let attribute = |name: &str| self.node(holder).attributes.get(&format!("master-{name}"));
         let value = attribute(&known.history_id).or_else(|| {
             let base = base_name(&known.id);
@@ -36,7 +36,7 @@ impl<'a> Cluster<'a> {
     /// Whether a promotion score of a node is meant for this instance.
     fn counts_for_promotion(&self, resource: ResourceId, node: NodeIndex) -> bool {
         let known = self.rsc(resource);
-        let weight = known.allowed[node.at()];
+        let weight = known.placing.allowed[node.at()];
         if !weight.present || weight.score < 0 {
             return false;
         }
@@ -65,22 +65,21 @@ impl<'a> Cluster<'a> {
 
     /// Lets promotion scores decide where instances run.
     pub(crate) fn add_promotion_scores(&mut self, clone: ResourceId) {
-        if std::mem::replace(&mut self.rsc_mut(clone).promotion_scores_added, true) {
+        if std::mem::replace(&mut self.placing_mut(clone).promotion_scores_added, true) {
             return;
         }
         for instance in self.rsc(clone).children.clone() {
             // Until it is known better, its priority stands for its fitness.
-            let known = self.rsc_mut(instance);
-            known.promotion_priority = known.priority;
+            self.placing_mut(instance).promotion_priority = self.rsc(instance).priority;
             for node in self.node_indices() {
-                if !self.rsc(instance).allowed[node.at()].present || !self.node(node).available() {
+                if !self.rsc(instance).placing.allowed[node.at()].present || !self.node(node).available() {
                     continue;
                 }
                 let amount = self.promotion_score(instance, node).unwrap_or(0);
                 if amount > 0 {
                     self.add_score(instance, node, amount, Cause::PromotionScore);
                 }
-                let known = self.rsc_mut(instance);
+                let known = self.placing_mut(instance);
                 known.promotion_priority = known.promotion_priority.max(amount);
             }
         }
@@ -94,8 +93,8 @@ impl<'a> Cluster<'a> {
         change: Change,
         cause: Cause,
     ) {
-        let priority = &mut self.resources[resource.0 as usize].promotion_priority;
-        self.journal.write_promotion(priority, resource, node, change, cause);
+        let priority = &mut self.resources[resource.0 as usize].placing.0.promotion_priority;
+        self.assignment.0.journal.write_promotion(priority, resource, node, change, cause);
     }
 
     /// Chooses who is promoted.
@@ -111,8 +110,8 @@ impl<'a> Cluster<'a> {
             let options = self.rsc(clone).clone.as_ref();
             let (max, node_max) =
                 options.map_or((0, 0), |options| (options.promoted_max, options.promoted_node_max));
-            let eligible =
-                self.rsc(instance).promotion_index >= 0 && (promoted < max || !self.rsc(clone).managed);
+            let eligible = self.rsc(instance).placing.promotion_index >= 0
+                && (promoted < max || !self.rsc(clone).managed);
             let chosen =
                 if eligible { self.promotion_node(clone, instance, &counts, node_max) } else { None };
             let frozen = !self.properties.have_quorum
@@ -127,17 +126,12 @@ impl<'a> Cluster<'a> {
                 _ => self.will_be_unpromoted(instance),
             }
         }
-        if let Some(options) = self.rsc_mut(clone).clone.as_mut() {
-            options.promoted_count = promoted;
-        }
     }
 
     fn set_promotion_priority(&mut self, clone: ResourceId, instance: ResourceId) {
         if self.state_of(instance, true) == Role::Started {
             for member in self.family(instance) {
-                if self.rsc(member).role == Role::Started {
-                    self.rsc_mut(member).role = Role::Unpromoted;
-                }
+                self.count_as_unpromoted(member);
             }
         }
         let Some((node, _)) = self.location(instance) else { return };
@@ -160,7 +154,7 @@ impl<'a> Cluster<'a> {
             let primary = self.colocations[at].primary;
             self.colocate(instance, primary, at);
         }
-        let known = self.rsc_mut(instance);
+        let known = self.placing_mut(instance);
         known.promotion_index = if next_role == Role::Promoted { INFINITY } else { known.promotion_priority };
     }
 
@@ -180,21 +174,19 @@ impl<'a> Cluster<'a> {
     /// Sorts the instances by how fit they are for promotion. What wants to be with the promoted role has a
     /// say: for that the clone's own table stands for the instances, each at its node.
     fn sort_promotable(&mut self, clone: ResourceId) {
-        self.rsc_mut(clone).merged = true;
-        if let Some(options) = &mut self.rsc_mut(clone).clone {
-            options.chooses_roles = true;
-        }
+        self.placing_mut(clone).merged = true;
+        self.placing_mut(clone).chooses_roles = true;
         let instances = self.rsc(clone).children.clone();
         let places: Vec<Option<NodeIndex>> = instances
             .iter()
             .map(|instance| {
                 let place = self.location(*instance).map(|(node, _)| node);
-                place.filter(|_| self.rsc(*instance).promotion_index >= 0)
+                place.filter(|_| self.rsc(*instance).placing.promotion_index >= 0)
             })
             .collect();
         for (&instance, place) in instances.iter().zip(&places) {
             if let Some(node) = *place {
-                let index = self.rsc(instance).promotion_index;
+                let index = self.rsc(instance).placing.promotion_index;
                 self.add_score(clone, node, index, Cause::PromotionOrder);
             }
         }
@@ -205,17 +197,17 @@ impl<'a> Cluster<'a> {
             let index = if !known.managed && self.state_of(instance, false) == Role::Promoted {
                 INFINITY
             } else if let Some(node) = place {
-                self.rsc(clone).allowed[node.at()].score
+                self.rsc(clone).placing.allowed[node.at()].score
             } else {
                 continue;
             };
-            self.rsc_mut(instance).promotion_index = index;
+            self.placing_mut(instance).promotion_index = index;
         }
-        self.rsc_mut(clone).merged = false;
+        self.placing_mut(clone).merged = false;
         let mut sorted = instances;
         let mut wishes = BTreeMap::new();
         sorted.sort_by(|left, right| self.compare_promotable(*left, *right, &mut wishes));
-        self.rsc_mut(clone).children = sorted;
+        self.reorder_instances(clone, sorted);
     }
 
     fn ask_about_promotion(&mut self, clone: ResourceId) {
@@ -228,9 +220,9 @@ impl<'a> Cluster<'a> {
                 Asking { owner: Some(clone), side: Side::Primary, cautious: true, nonnegative: true };
             let via = Via { colocation: at, factor: scaled(1.0, colocation.score) };
             let dependent = colocation.dependent;
-            let mut work = self.rsc(clone).allowed.clone();
+            let mut work = self.rsc(clone).placing.allowed.clone();
             self.ask(dependent, via, asking, &mut work);
-            self.rsc_mut(clone).allowed = work;
+            self.placing_mut(clone).allowed = work;
         }
     }
 
@@ -251,7 +243,7 @@ impl<'a> Cluster<'a> {
         right: ResourceId,
         wishes: &mut BTreeMap<ResourceId, i32>,
     ) -> Ordering {
-        let index = |instance: ResourceId| self.rsc(instance).promotion_index;
+        let index = |instance: ResourceId| self.rsc(instance).placing.promotion_index;
         let order = index(right)
             .cmp(&index(left))
             .then_with(|| self.state_of(right, true).cmp(&self.state_of(left, true)));
@@ -272,7 +264,7 @@ impl<'a> Cluster<'a> {
         }
         // An instance has its standing instead of its priority; the members of a cloned group keep theirs.
         let own = if known.parent == Some(clone) { 0 } else { known.priority };
-        let fitness = score::add(own, known.promotion_priority);
+        let fitness = score::add(own, known.placing.promotion_priority);
         let (node, _) = self.location(instance)?;
         if !known.managed {
             if self.state_of(instance, true) != Role::Promoted {
@@ -283,12 +275,12 @@ impl<'a> Cluster<'a> {
         } else if self.node(node).guest && self.host_of(node, false).is_none() {
             return None;
         }
-        self.rsc(clone).allowed[node.at()].present.then_some(node)
+        self.rsc(clone).placing.allowed[node.at()].present.then_some(node)
     }
 
     fn will_be_promoted(&mut self, instance: ResourceId) {
         for member in self.family(instance) {
-            let known = self.rsc_mut(member);
+            let known = self.placing_mut(member);
             if known.next_role == Role::Unknown {
                 known.next_role = Role::Promoted;
             }
@@ -298,17 +290,18 @@ impl<'a> Cluster<'a> {
     fn will_be_unpromoted(&mut self, instance: ResourceId) {
         for member in self.family(instance) {
             let placed = !self.assigned_nodes(member).is_empty();
-            self.rsc_mut(member).next_role = if placed { Role::Unpromoted } else { Role::Stopped };
+            self.placing_mut(member).next_role = if placed { Role::Unpromoted } else { Role::Stopped };
         }
     }
 
     fn show_promotion(&mut self, instance: ResourceId) {
-        if !self.want_scores {
+        if !self.assignment.want_scores {
             return;
         }
         let node = self.location(instance).map(|(node, _)| self.node(node).uname.clone());
         let known = self.rsc(instance);
-        let row = ScoreRow::Promotion { resource: known.id.clone(), node, score: known.promotion_index };
-        self.score_rows.push(row);
+        let row =
+            ScoreRow::Promotion { resource: known.id.clone(), node, score: known.placing.promotion_index };
+        self.assignment.0.score_rows.push(row);
     }
 }

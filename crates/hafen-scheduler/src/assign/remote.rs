@@ -1,7 +1,7 @@
 //! Where connections, and what runs inside of something else, may be.
 
 use crate::ledger::Cause;
-use crate::model::{Cluster, NodeIndex, ResourceId, Role};
+use crate::model::{Cluster, NodeIndex, ResourceId};
 use crate::score::INFINITY;
 
 /// How much the connection to a container prefers the container's host. It cannot be there when that is a remote node.
@@ -70,20 +70,6 @@ impl Cluster<'_> {
             if self.rsc(resource).connects.is_some() {
                 self.assign(resource, self.rsc(resource).migration_target, true, 0);
             }
-        }
-    }
-
-    /// A node is counted on when its connection has a place, and leaves when it has none.
-    pub(super) fn follow_connection(&mut self, connection: ResourceId) {
-        let known = self.rsc(connection);
-        let Some(node) = known.connects.filter(|_| self.decides_remote) else { return };
-        let will_run = known.assigned_to.is_some() && known.next_role != Role::Stopped;
-        let node = self.node_mut(node);
-        if will_run {
-            node.online = true;
-            node.unclean &= !node.unseen;
-        } else {
-            node.shutdown = true;
         }
     }
 }

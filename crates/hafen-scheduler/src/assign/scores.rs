@@ -9,7 +9,7 @@ use crate::score_rows::ScoreRow;
 impl<'a> Cluster<'a> {
     /// The nodes of a resource's table, best first: score, then load, then where it runs, then name.
     pub(crate) fn sorted_nodes(&self, resource: ResourceId, active: Option<NodeIndex>) -> Vec<NodeIndex> {
-        let table = &self.rsc(resource).allowed;
+        let table = &self.rsc(resource).placing.allowed;
         let mut nodes: Vec<NodeIndex> = self.node_indices().filter(|node| table[node.at()].present).collect();
         nodes.sort_by(|left, right| {
             self.effective(table[right.at()].score, *right)
@@ -36,7 +36,7 @@ impl<'a> Cluster<'a> {
         };
         let active = |node: NodeIndex| active == Some(node);
         capacity
-            .then(self.node(left).load.cmp(&self.node(right).load))
+            .then(self.node(left).usage.load.cmp(&self.node(right).usage.load))
             .then(active(right).cmp(&active(left)))
             .then_with(by_name)
     }
@@ -71,7 +71,7 @@ impl<'a> Cluster<'a> {
     pub(crate) fn show_scores(&mut self, resource: ResourceId, function: &'static str) {
         #[cfg(test)]
         self.check_journal(resource);
-        if !self.want_scores {
+        if !self.assignment.want_scores {
             return;
         }
         let mut rows = Vec::new();
@@ -80,31 +80,33 @@ impl<'a> Cluster<'a> {
             if known.orphan {
                 continue;
             }
-            for (weight, node) in known.allowed.iter().zip(&self.nodes).filter(|(weight, _)| weight.present) {
+            for (weight, node) in
+                known.placing.allowed.iter().zip(&self.nodes).filter(|(weight, _)| weight.present)
+            {
                 let (resource, node) = (known.id.clone(), node.uname.clone());
                 rows.push(ScoreRow::Assignment { function, resource, node, score: weight.score });
             }
         }
-        self.score_rows.extend(rows);
+        self.assignment.0.score_rows.extend(rows);
     }
 
     /// Whether the journal tells the scores that a resource has.
     #[cfg(test)]
     pub(crate) fn check_journal(&mut self, resource: ResourceId) {
         use crate::ledger::Measure;
-        if !self.journal.is_on() {
+        if !self.assignment.0.journal.is_on() {
             return;
         }
         for member in self.family(resource) {
             for node in self.node_indices() {
                 let (has, told) = (
-                    self.rsc(member).allowed[node.at()].score,
-                    self.journal.replay(member, node, Measure::Placement),
+                    self.rsc(member).placing.allowed[node.at()].score,
+                    self.assignment.0.journal.replay(member, node, Measure::Placement),
                 );
                 if has != told {
                     let text =
                         format!("{} on {}: {has}, not {told}", self.rsc(member).id, self.node(node).uname);
-                    self.journal.contradictions.push(text);
+                    self.assignment.0.journal.contradictions.push(text);
                 }
             }
         }

@@ -48,11 +48,7 @@ impl<'a> Cluster<'a> {
                     self.mark_unclean(node, "deadman ticket was lost");
                 }
             }
-            LossPolicy::Freeze if concerned => {
-                let known = self.rsc_mut(resource);
-                known.managed = false;
-                known.blocked = true;
-            }
+            LossPolicy::Freeze if concerned => self.block(resource),
             LossPolicy::Fence | LossPolicy::Freeze => {}
         }
     }

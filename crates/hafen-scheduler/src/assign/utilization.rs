@@ -19,7 +19,7 @@ impl<'a> Cluster<'a> {
     pub(crate) fn consume_utilization(&mut self, resource: ResourceId, node: NodeIndex) {
         let (resources, nodes) = (&self.resources, &mut self.nodes);
         for (name, need) in &resources[resource.0 as usize].utilization {
-            let capacity = nodes[node.at()].utilization.iter_mut().find(|(known, _)| known == name);
+            let capacity = nodes[node.at()].usage.0.utilization.iter_mut().find(|(known, _)| known == name);
             if let Some((_, left)) = capacity {
                 *left = left.saturating_sub(*need);
             }
@@ -29,7 +29,7 @@ impl<'a> Cluster<'a> {
     pub(crate) fn release_utilization(&mut self, resource: ResourceId, node: NodeIndex) {
         let (resources, nodes) = (&self.resources, &mut self.nodes);
         for (name, need) in &resources[resource.0 as usize].utilization {
-            let capacity = nodes[node.at()].utilization.iter_mut().find(|(known, _)| known == name);
+            let capacity = nodes[node.at()].usage.0.utilization.iter_mut().find(|(known, _)| known == name);
             if let Some((_, left)) = capacity {
                 *left = left.saturating_add(*need);
             }
@@ -37,7 +37,7 @@ impl<'a> Cluster<'a> {
     }
 
     fn has_room(&self, node: NodeIndex, needs: &Amounts) -> bool {
-        let capacity = &self.node(node).utilization;
+        let capacity = &self.node(node).usage.utilization;
         needs.iter().all(|(name, need)| *need <= amount(capacity, name).unwrap_or(0))
     }
 
@@ -55,7 +55,9 @@ impl<'a> Cluster<'a> {
         let open: Vec<NodeIndex> = self
             .nodes_in_table_order(resource)
             .into_iter()
-            .filter(|node| self.rsc(resource).allowed[node.at()].score >= 0 && self.node(*node).available())
+            .filter(|node| {
+                self.rsc(resource).placing.allowed[node.at()].score >= 0 && self.node(*node).available()
+            })
             .collect();
         let mut roomiest: Option<NodeIndex> = None;
         for &node in &open {
@@ -77,8 +79,10 @@ impl<'a> Cluster<'a> {
     }
 
     fn nodes_in_table_order(&self, resource: ResourceId) -> Vec<NodeIndex> {
-        let nodes: Vec<NodeIndex> =
-            self.node_indices().filter(|node| self.rsc(resource).allowed[node.at()].present).collect();
+        let nodes: Vec<NodeIndex> = self
+            .node_indices()
+            .filter(|node| self.rsc(resource).placing.allowed[node.at()].present)
+            .collect();
         let order = hash_order(nodes.iter().map(|node| self.node(*node).id.as_str()));
         order.into_iter().map(|at| nodes[at]).collect()
     }
@@ -86,7 +90,7 @@ impl<'a> Cluster<'a> {
     /// What a resource and everything in it needs, as far as that is not placed and is not counted already.
     fn add_needs(&self, resource: ResourceId, counted: &[ResourceId], needs: &mut Amounts) {
         let known = self.rsc(resource);
-        if !known.provisional {
+        if !known.placing.provisional {
             return;
         }
         match known.variant {
@@ -182,7 +186,7 @@ impl<'a> Cluster<'a> {
 
     /// Which node has more capacity left (it comes first), by the number of kinds in which it has more.
     pub(crate) fn compare_capacity(&self, left: NodeIndex, right: NodeIndex) -> Ordering {
-        let (left, right) = (&self.node(left).utilization, &self.node(right).utilization);
+        let (left, right) = (&self.node(left).usage.utilization, &self.node(right).usage.utilization);
         let mut more = 0_i32;
         for (name, here) in left {
             more += here.cmp(&amount(right, name).unwrap_or(0)) as i32;
@@ -211,23 +215,23 @@ impl<'a> Cluster<'a> {
             keyed.push((Reverse((self.rsc(resource).priority, here, all)), resource));
         }
         keyed.sort_by(|left, right| left.0.cmp(&right.0));
-        self.top = keyed.into_iter().map(|(_, resource)| resource).collect();
+        self.reorder_top(keyed.into_iter().map(|(_, resource)| resource).collect());
     }
 
     pub(crate) fn show_capacities(&mut self, when: &'static str) {
-        if !self.want_utilization {
+        if !self.assignment.want_utilization {
             return;
         }
         let row = |node: &Node| ScoreRow::Capacity {
             when,
             node: node.uname.clone(),
-            amounts: in_order(&node.utilization),
+            amounts: in_order(&node.usage.utilization),
         };
-        self.score_rows.extend(self.nodes.iter().map(row));
+        self.assignment.0.score_rows.extend(self.nodes.iter().map(row));
     }
 
     pub(crate) fn show_utilization(&mut self, resource: ResourceId, node: NodeIndex) {
-        if !self.want_utilization {
+        if !self.assignment.want_utilization {
             return;
         }
         let known = self.rsc(resource);
@@ -236,7 +240,7 @@ impl<'a> Cluster<'a> {
             node: self.node(node).uname.clone(),
             amounts: in_order(&known.utilization),
         };
-        self.score_rows.push(row);
+        self.assignment.0.score_rows.push(row);
     }
 }
 

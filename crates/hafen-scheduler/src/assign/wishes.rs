@@ -56,11 +56,11 @@ impl<'a> Cluster<'a> {
             cautious: true,
             nonnegative: self.rsc(primary).variant == Variant::Clone,
         };
-        let mut work = self.spare_tables.pop().unwrap_or_default();
-        work.clone_from(&self.rsc(primary).allowed);
+        let mut work = self.assignment.0.spare_tables.pop().unwrap_or_default();
+        work.clone_from(&self.rsc(primary).placing.allowed);
         self.ask(dependent, via, asking, &mut work);
-        let before = std::mem::replace(&mut self.rsc_mut(primary).allowed, work);
-        self.spare_tables.push(before);
+        let before = std::mem::replace(&mut self.placing_mut(primary).allowed, work);
+        self.assignment.0.spare_tables.push(before);
     }
 
     /// A resource's own scores, with the wishes of those that it is colocated with.
@@ -76,12 +76,12 @@ impl<'a> Cluster<'a> {
         {
             source = end;
         }
-        let mut work = self.rsc(source).allowed.clone();
+        let mut work = self.rsc(source).placing.allowed.clone();
         if self.any_available(&work) {
-            self.rsc_mut(source).merged = true;
+            self.placing_mut(source).merged = true;
             let mut steps = 0;
             self.ask_further(source, 1.0, asking, &mut work, 0, &mut steps);
-            self.rsc_mut(source).merged = false;
+            self.placing_mut(source).merged = false;
         }
         work
     }
@@ -102,37 +102,37 @@ impl<'a> Cluster<'a> {
         steps: &mut usize,
     ) {
         *steps += 1;
-        if self.rsc(source).merged || depth > DEPTH_LIMIT || *steps > STEP_LIMIT {
+        if self.rsc(source).placing.merged || depth > DEPTH_LIMIT || *steps > STEP_LIMIT {
             return;
         }
-        self.rsc_mut(source).merged = true;
+        self.placing_mut(source).merged = true;
         if self.rsc(source).variant == Variant::Group {
             if let Some(&first) = self.rsc(source).children.first() {
                 self.ask_at(first, via, asking, work, depth + 1, steps);
             }
         } else {
-            let saved = asking.cautious.then(|| (self.spare_table(work), self.journal.mark()));
+            let saved = asking.cautious.then(|| (self.spare_table(work), self.assignment.0.journal.mark()));
             self.add_matching(work, source, via, asking);
             if self.any_available(work) {
                 let further = Asking { cautious: true, ..asking };
                 self.ask_further(source, via.factor, further, work, depth, steps);
                 self.open_cut_nodes(work, asking);
-                self.spare_tables.extend(saved.map(|(table, _)| table));
+                self.assignment.0.spare_tables.extend(saved.map(|(table, _)| table));
             } else if let Some((table, mark)) = saved {
-                self.spare_tables.push(std::mem::replace(work, table));
+                self.assignment.0.spare_tables.push(std::mem::replace(work, table));
                 if let Some(owner) = asking.owner {
-                    self.journal.revert(mark, owner);
+                    self.assignment.0.journal.revert(mark, owner);
                 }
             } else {
                 self.open_cut_nodes(work, asking);
             }
         }
-        self.rsc_mut(source).merged = false;
+        self.placing_mut(source).merged = false;
     }
 
     /// A copy of a table.
     fn spare_table(&mut self, table: &[Weight]) -> Vec<Weight> {
-        let mut copy = self.spare_tables.pop().unwrap_or_default();
+        let mut copy = self.assignment.0.spare_tables.pop().unwrap_or_default();
         copy.clear();
         copy.extend_from_slice(table);
         copy
@@ -171,7 +171,13 @@ impl<'a> Cluster<'a> {
         for node in self.node_indices() {
             let weight = &mut work[node.at()];
             if weight.score == CUT {
-                self.journal.write(&mut weight.score, asking.owner, node, Change::Set(1), Cause::WishesCut);
+                self.assignment.0.journal.write(
+                    &mut weight.score,
+                    asking.owner,
+                    node,
+                    Change::Set(1),
+                    Cause::WishesCut,
+                );
             }
         }
     }
@@ -184,7 +190,7 @@ impl<'a> Cluster<'a> {
         let particular = self.particular_wishes(source, via.colocation, asking.owner);
         // Most colocations are mandatory, and pass on all of a score.
         let whole = (via.factor - 1.0).abs() < f32::EPSILON;
-        let table = &self.resources[source.0 as usize].allowed;
+        let table = &self.resources[source.0 as usize].placing.allowed;
         for (((weight, own), node), at) in work.iter_mut().zip(table).zip(&self.nodes).zip(0..) {
             if !weight.present || weight.score == CUT {
                 continue;
@@ -214,7 +220,7 @@ impl<'a> Cluster<'a> {
                 }
             }
             let change = Change::Add(change);
-            self.journal.write(&mut weight.score, asking.owner, NodeIndex(at), change, cause);
+            self.assignment.0.journal.write(&mut weight.score, asking.owner, NodeIndex(at), change, cause);
         }
     }
 
@@ -236,7 +242,7 @@ impl<'a> Cluster<'a> {
         if adjusted.is_none() && !joins_nodes {
             return None;
         }
-        let table = adjusted.as_ref().unwrap_or(&self.rsc(source).allowed);
+        let table = adjusted.as_ref().unwrap_or(&self.rsc(source).placing.allowed);
         let own = |node: NodeIndex| own_wish(&table[node.at()], self.node(node));
         // Of nodes that are one for the colocation, the best counts.
         let best = |node: NodeIndex| {
@@ -249,7 +255,8 @@ impl<'a> Cluster<'a> {
 
     /// Whether a resource's own scores leave it exactly one node.
     fn has_one_place(&self, resource: ResourceId) -> bool {
-        let open = self.rsc(resource).allowed.iter().filter(|weight| weight.present && weight.score >= 0);
+        let open =
+            self.rsc(resource).placing.allowed.iter().filter(|weight| weight.present && weight.score >= 0);
         open.take(2).count() == 1
     }
 
@@ -265,7 +272,7 @@ impl<'a> Cluster<'a> {
         {
             return None;
         }
-        let mut table = self.rsc(source).allowed.clone();
+        let mut table = self.rsc(source).placing.allowed.clone();
         for &location in group.locations.iter().rev() {
             let location = &self.locations[location];
             if location.role.is_some() {

@@ -17,7 +17,7 @@ use crate::score;
 
 impl<'a> Cluster<'a> {
     /// The finished plan.
-    pub(crate) fn build_plan(&mut self) -> Plan {
+    pub(crate) fn build_plan(&self) -> Plan {
         let is_wanted: Vec<bool> = (0..u32::try_from(self.actions.len()).unwrap_or(u32::MAX))
             .map(|at| self.is_wanted(ActionId(at)))
             .collect();
@@ -31,7 +31,7 @@ impl<'a> Cluster<'a> {
         let mut outside = Vec::new();
         let mut actions = Vec::with_capacity(wanted.len());
         for &action in &wanted {
-            let inputs = self.inputs_of(action);
+            let inputs = self.inputs_as_related(action);
             for &input in &inputs {
                 if numbers[input.0 as usize] == 0 {
                     outside.push(input);
@@ -54,7 +54,7 @@ impl<'a> Cluster<'a> {
                 && matches!(self.properties.no_quorum, NoQuorumPolicy::Stop | NoQuorumPolicy::Demote),
             maintenance: self.maintenance_changes(),
             parameters: self.graph_parameters(),
-            warnings: std::mem::take(&mut self.warnings),
+            warnings: self.warnings.clone(),
             ledger: self.ledger(),
         }
     }
@@ -62,7 +62,7 @@ impl<'a> Cluster<'a> {
     /// All actions in the order in which Pacemaker lists them: resource by resource (a group's own before its members',
     /// a clone's after its instances'), the last made first; then a bundle's own, and those that belong to no resource. Whoever carries out
     /// the plan takes what is ready in this order.
-    fn graph_order(&self) -> Vec<ActionId> {
+    pub(crate) fn graph_order(&self) -> Vec<ActionId> {
         let mut ordered = Vec::with_capacity(self.actions.len());
         // What is left to list: a resource's own actions, or all of it.
         let mut open: Vec<(ResourceId, bool)> = self.top.iter().rev().map(|top| (*top, false)).collect();
@@ -125,7 +125,7 @@ impl<'a> Cluster<'a> {
     }
 
     fn plan_action(
-        &mut self,
+        &self,
         action: ActionId,
         inputs: &[ActionId],
         numbers: &[u32],

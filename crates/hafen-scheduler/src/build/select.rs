@@ -1,7 +1,5 @@
 //! Which actions are part of the plan, and on which of the others each waits.
 
-use std::collections::BTreeSet;
-
 use crate::model::{ActionId, Cluster, Task, Variant};
 use crate::order::relation;
 
@@ -36,44 +34,6 @@ impl Cluster<'_> {
                 .is_some_and(|node| node.online && !node.unclean || node.guest && !node.link.needs_reset)
     }
 
-    /// The actions on which an action of the plan waits.
-    pub(crate) fn inputs_of(&mut self, then: ActionId) -> Vec<ActionId> {
-        self.break_load_loops(then);
-        self.inputs_as_related(then)
-    }
-
-    /// Two migrations that each wait until the other has made room would wait for ever: rather both hosts are full for a
-    /// moment.
-    fn break_load_loops(&mut self, then: ActionId) {
-        if self.act(then).task != Task::MigrateTo {
-            return;
-        }
-        for at in 0..self.act(then).before.len() {
-            let (first, flags) = self.act(then).before[at];
-            let is_load = flags == relation::IF_ON_SAME_NODE_OR_TARGET;
-            if is_load && self.is_input(first, then, flags) && self.waits_for(first, then) {
-                self.act_mut(then).before[at].1 = 0;
-            }
-        }
-    }
-
-    /// Whether an action waits for another, directly or not.
-    fn waits_for(&self, action: ActionId, other: ActionId) -> bool {
-        let mut seen = BTreeSet::from([action]);
-        let mut open = vec![action];
-        while let Some(at) = open.pop() {
-            for input in self.inputs_as_related(at) {
-                if input == other {
-                    return true;
-                }
-                if seen.insert(input) {
-                    open.push(input);
-                }
-            }
-        }
-        false
-    }
-
     /// What stands before an action, in the order of the actions. Several relations between the same two actions count as one that means it all.
     pub fn relations_before(&self, then: ActionId) -> Vec<(ActionId, u32)> {
         let mut relations = self.act(then).before.clone();
@@ -103,7 +63,7 @@ impl Cluster<'_> {
     }
 
     /// Whether a relation makes one action of the plan wait for another.
-    fn is_input(&self, first: ActionId, then: ActionId, flags: u32) -> bool {
+    pub(crate) fn is_input(&self, first: ActionId, then: ActionId, flags: u32) -> bool {
         let (known, other) = (self.act(first), self.act(then));
         if flags == 0 {
             return false;
@@ -125,7 +85,7 @@ impl Cluster<'_> {
         if flags == relation::IF_ON_SAME_NODE_OR_TARGET {
             // What a migration brings counts where it arrives.
             let place = match other.resource {
-                Some(resource) if other.task == Task::MigrateTo => self.rsc(resource).assigned_to,
+                Some(resource) if other.task == Task::MigrateTo => self.rsc(resource).placing.assigned_to,
                 _ => other.node,
             };
             return known.node == place && !known.optional;

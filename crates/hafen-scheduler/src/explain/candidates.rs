@@ -174,7 +174,8 @@ pub(super) fn from_hosts(cluster: &Cluster<'_>, parts: &[ResourceId], host: Opti
         }
     }
     back.truncate(HOSTS_MAXIMUM);
-    let used: BTreeSet<NodeIndex> = parts.iter().filter_map(|part| cluster.rsc(*part).assigned_to).collect();
+    let used: BTreeSet<NodeIndex> =
+        parts.iter().filter_map(|part| cluster.rsc(*part).placing.assigned_to).collect();
     let used = used.into_iter().map(|node| cluster.node(node));
     let lost = used.filter(|node| node.available()).map(|node| Edit::Lost { host: node.uname.clone() });
     back.extend(lost.take(HOSTS_MAXIMUM));

@@ -80,7 +80,7 @@ pub fn turned_away(
     let ledger = std::cell::LazyCell::new(|| cluster.ledger());
     let why = |part: ResourceId| {
         let known = cluster.rsc(part);
-        if known.assigned_to == Some(node) && known.next_role.is_active() {
+        if known.placing.assigned_to == Some(node) && known.placing.next_role.is_active() {
             return None;
         }
         let role = roles.get(part.0 as usize).copied().unwrap_or_default();

@@ -118,9 +118,9 @@ impl Cluster<'_> {
         Standing {
             host: host.clone(),
             runs_here: known.running_on.contains(&node),
-            chosen: known.assigned_to == Some(node) && known.next_role.is_active(),
+            chosen: known.placing.assigned_to == Some(node) && known.placing.next_role.is_active(),
             unavailable: self.unavailable(node),
-            score: known.allowed.get(node.at()).is_some_and(|weight| weight.present).then_some(score),
+            score: known.placing.allowed.get(node.at()).is_some_and(|weight| weight.present).then_some(score),
             promotion: promotable.then(|| promotion_contributions.last().map_or(0, |last| last.after)),
             contributions,
             promotion_contributions,
@@ -164,8 +164,8 @@ impl Cluster<'_> {
         };
         let instances = self.family(bond.primary).into_iter().map(|one| self.rsc(one));
         let nodes = instances
-            .filter(|one| one.children.is_empty() && one.next_role == role)
-            .filter_map(|one| one.assigned_to);
+            .filter(|one| one.children.is_empty() && one.placing.next_role == role)
+            .filter_map(|one| one.placing.assigned_to);
         let hosts: BTreeSet<String> = nodes.map(|node| self.node(node).uname.clone()).collect();
         let verb = match bond.score {
             ..0 => "keeps it apart from",
@@ -223,7 +223,7 @@ impl Cluster<'_> {
 
     /// Nothing where it would fit alone, but not with what has to run with it.
     fn lack_in_figures(&self, resource: ResourceId, node: NodeIndex) -> Option<String> {
-        let capacity = &self.node(node).utilization;
+        let capacity = &self.node(node).usage.utilization;
         let left =
             |name: &str| capacity.iter().find(|(known, _)| known == name).map_or(0, |(_, amount)| *amount);
         let needs = self.rsc(resource).utilization.iter();

@@ -58,12 +58,14 @@ impl Cluster<'_> {
                 continue;
             }
             let here = places.entry(self.shared_name(resource)).or_default();
-            let Some(node) = known.assigned_to.filter(|_| known.next_role.is_active()) else { continue };
+            let Some(node) = known.placing.assigned_to.filter(|_| known.placing.next_role.is_active()) else {
+                continue;
+            };
             let waits = !known.running_on.contains(&node)
                 && known.actions.iter().map(|action| self.act(*action)).any(|action| {
                     action.task == Task::Start && action.node == Some(node) && !action.runnable
                 });
-            let promoted = known.next_role == Role::Promoted;
+            let promoted = known.placing.next_role == Role::Promoted;
             here.push(Place { host: self.node(node).uname.clone(), promoted, waits });
         }
         for here in places.values_mut() {
@@ -377,11 +379,11 @@ fn try_stickiness(search: &mut Search<'_>, cluster: &Cluster<'_>, parts: &[Resou
         bound: i32::try_from(i64::from(held) - less + 1).unwrap_or(1),
     };
     let known = cluster.rsc(parts[0]);
-    let guess = known.assigned_to.map_or(0, |node| {
+    let guess = known.placing.assigned_to.map_or(0, |node| {
         let others =
             cluster.node_indices().filter(|other| *other != node && cluster.node(*other).available());
-        let best = others.map(|other| known.allowed[other.at()].score).max().unwrap_or(-INFINITY);
-        i64::from(known.assigned_score) - i64::from(best)
+        let best = others.map(|other| known.placing.allowed[other.at()].score).max().unwrap_or(-INFINITY);
+        i64::from(known.placing.assigned_score) - i64::from(best)
     });
     if let Some(less) = search.least(&edit, 1, i64::from(held), guess) {
         search.attempt(edit(less));
@@ -425,9 +427,11 @@ fn try_room(search: &mut Search<'_>, cluster: &Cluster<'_>, parts: &[ResourceId]
         let known = cluster.rsc(*part);
         for (name, need) in known.utilization.iter().filter(|(_, need)| *need > 0) {
             for node in &cluster.nodes {
-                let asked =
-                    search.host.as_deref().map_or(known.assigned_to.is_none(), |host| node.uname == host);
-                let chosen = known.assigned_to.is_some_and(|at| cluster.node(at).uname == node.uname);
+                let asked = search
+                    .host
+                    .as_deref()
+                    .map_or(known.placing.assigned_to.is_none(), |host| node.uname == host);
+                let chosen = known.placing.assigned_to.is_some_and(|at| cluster.node(at).uname == node.uname);
                 if !asked || chosen || !node.available() {
                     continue;
                 }
@@ -460,7 +464,7 @@ fn try_preference(
     let known = cluster.rsc(first);
     let top = cluster.rsc(cluster.top_of(parts[0])).id.clone();
     let there = ledger.score(&known.id, host, Measure::Placement);
-    let guess = i64::from(known.assigned_score) - i64::from(there);
+    let guess = i64::from(known.placing.assigned_score) - i64::from(there);
     let edit = |score: i64| Edit::Prefer {
         resource: top.clone(),
         host: host.to_owned(),

@@ -57,7 +57,7 @@ impl Cluster<'_> {
         ledger: &Ledger,
     ) -> Part {
         let known = self.rsc(resource);
-        let planned = known.assigned_to.filter(|_| known.next_role.is_active());
+        let planned = known.placing.assigned_to.filter(|_| known.placing.next_role.is_active());
         let (headline, mut because) = self.verdict(resource, role, planned, &hosts, ledger);
         if let Some(node) = asked.filter(|node| planned != Some(*node) && !known.left_alone) {
             let host = &self.node(node).uname;
@@ -70,7 +70,7 @@ impl Cluster<'_> {
             running_on: known.running_on.iter().map(|node| self.node(*node).uname.clone()).collect(),
             role: words::role(role),
             planned_on: planned.map(|node| self.node(node).uname.clone()),
-            planned_role: words::role(known.next_role),
+            planned_role: words::role(known.placing.next_role),
             headline,
             because,
             hosts,
@@ -251,8 +251,11 @@ impl Cluster<'_> {
             let why = self.why_impossible(start);
             return (format!("{id} does not run. It should start on {host}, but cannot yet."), why);
         }
-        let promoted =
-            if self.rsc(resource).next_role == Role::Promoted { ", and is promoted there" } else { "" };
+        let promoted = if self.rsc(resource).placing.next_role == Role::Promoted {
+            ", and is promoted there"
+        } else {
+            ""
+        };
         (format!("{id} does not run yet; it starts on {host}{promoted}."), self.what_comes_before(start))
     }
 
@@ -350,7 +353,7 @@ impl Cluster<'_> {
     /// Why an instance stays unpromoted, if all of its clone do.
     fn why_none_is_promoted(&self, resource: ResourceId, here: &Standing) -> Option<Vec<String>> {
         let family = self.family(self.clone_of(resource)?);
-        if family.iter().any(|one| self.rsc(*one).next_role == Role::Promoted)
+        if family.iter().any(|one| self.rsc(*one).placing.next_role == Role::Promoted)
             || self.target_role(resource) == Some(Role::Unpromoted)
         {
             return None;

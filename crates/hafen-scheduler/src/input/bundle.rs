@@ -8,11 +8,7 @@ use hafen_cib::xml::Element;
 use super::blank::blank;
 use super::nvpairs::Values;
 use super::remote::{implied, implied_connection};
-use crate::ledger::Cause;
-use crate::model::{
-    CloneOptions, Cluster, Discovery, NodeIndex, Operation, Replica, Resource, ResourceId, Role, Variant,
-    Weight,
-};
+use crate::model::{CloneOptions, Cluster, Facts, Operation, Replica, ResourceId, Role, Variant};
 use crate::score::{self, INFINITY};
 use parameters::Layout;
 
@@ -22,8 +18,6 @@ pub(super) const CONTAINER_AGENTS: [&str; 3] = ["docker", "podman", "rkt"];
 const REPLICA_LIMIT: u32 = 1_000;
 /// The address of a connection that stands for the host of its container.
 const HOST_ADDRESS: &str = "#uname";
-/// How much what runs inside prefers its own container's node, before it is bound to it.
-const OWN_NODE_SCORE: i32 = 500;
 
 fn positive(element: Element<'_>, name: &str) -> Option<u32> {
     element.attribute(name)?.trim().parse().ok().filter(|number| *number > 0)
@@ -89,7 +83,7 @@ impl<'a> Cluster<'a> {
         self.add_meta(&mut clone);
         let clone = self.add_resource(clone);
         self.unpack_instances(clone, layout.element);
-        self.rsc_mut(clone).next_role = self.target_role(clone).unwrap_or(Role::Unknown);
+        self.set_next_role(clone, self.target_role(clone).unwrap_or(Role::Unknown));
         // There is no element for the clone, so what is said of the primitive holds for it.
         let meta =
             self.rsc(clone).children.first().map(|first| self.rsc(*first).meta.clone()).unwrap_or_default();
@@ -117,7 +111,7 @@ impl<'a> Cluster<'a> {
         inside: Option<ResourceId>,
     ) {
         let (id, agent) = (layout.id, layout.container.name());
-        let watched = |mut resource: Resource<'a>| {
+        let watched = |mut resource: Facts<'a>| {
             resource.ops.push(Operation::implied("monitor", 60_000, None));
             resource
         };
@@ -140,9 +134,9 @@ impl<'a> Cluster<'a> {
         let connection = inside.zip(node).map(|(inside, node)| {
             // What runs inside uses up the container's host.
             self.rsc_mut(container).utilization = std::mem::take(&mut self.rsc_mut(inside).utilization);
-            self.reserve_node(node, inside);
-            self.set_score(bundle, node, 0, Cause::RemoteNode);
-            self.rsc_mut(bundle).allowed[node.at()].present = false;
+            let known = self.node_mut(node);
+            (known.latent, known.bundled, known.score) = (false, true, -INFINITY);
+            self.reserve_node(node, bundle, inside);
             let parameters = Values::from([
                 ("addr".to_owned(), address.clone().unwrap_or_else(|| HOST_ADDRESS.to_owned())),
                 ("port".to_owned(), layout.control_port().to_owned()),
@@ -156,43 +150,15 @@ impl<'a> Cluster<'a> {
         self.rsc_mut(bundle).replicas.push(Replica { container, ip, connection, inside, node, address });
     }
 
-    fn add_part(&mut self, bundle: ResourceId, number: u32, mut part: Resource<'a>) -> ResourceId {
+    fn add_part(&mut self, bundle: ResourceId, number: u32, mut part: Facts<'a>) -> ResourceId {
         part.bundle = Some(bundle);
         part.instance = Some(number);
         self.add_meta(&mut part);
         part.notify = self.rsc(bundle).notify;
         let part = self.add_resource(part);
-        self.rsc_mut(part).next_role = self.target_role(part).unwrap_or(Role::Unknown);
+        self.set_next_role(part, self.target_role(part).unwrap_or(Role::Unknown));
         self.rsc_mut(bundle).children.push(part);
         part
-    }
-
-    /// The node inside of a container is for one instance alone.
-    fn reserve_node(&mut self, node: NodeIndex, inside: ResourceId) {
-        let known = self.node_mut(node);
-        (known.latent, known.bundled, known.score) = (false, true, -INFINITY);
-        for earlier in self.top.iter().flat_map(|top| self.family(*top)).collect::<Vec<_>>() {
-            self.set_score(earlier, node, -INFINITY, Cause::RemoteNode);
-        }
-        for other in self.node_indices() {
-            self.set_score(inside, other, 0, Cause::RemoteNode);
-        }
-        self.rsc_mut(inside).allowed.fill(Weight::default());
-        self.add_score(inside, node, OWN_NODE_SCORE, Cause::RemoteNode);
-        self.rsc_mut(inside).allowed[node.at()].discovery = Discovery::Exclusive;
-        if let Some(clone) = self.rsc(inside).parent {
-            self.add_score(clone, node, -INFINITY, Cause::RemoteNode);
-            self.rsc_mut(clone).allowed[node.at()].discovery = Discovery::Exclusive;
-        }
-    }
-
-    /// Keeps a resource from all nodes without a cluster stack.
-    fn close_remote_nodes(&mut self, resource: ResourceId) {
-        for node in self.node_indices() {
-            if self.node(node).remote {
-                self.set_score(resource, node, -INFINITY, Cause::RemoteNode);
-            }
-        }
     }
 
     /// The bundle that a resource is a part of, at any depth.
@@ -245,8 +211,8 @@ impl<'a> Cluster<'a> {
     pub(super) fn implied_parameters(&self, resource: ResourceId, implied: &Values) -> Values {
         let mut parameters = implied.clone();
         let container = self.rsc(resource).container.filter(|_| self.connects_by_host(resource));
-        let host =
-            container.and_then(|known| self.rsc(known).assigned_to.or_else(|| self.current_node(known)));
+        let host = container
+            .and_then(|known| self.rsc(known).placing.assigned_to.or_else(|| self.current_node(known)));
         if let Some(host) = host {
             parameters.insert("addr".into(), self.node(host).uname.clone());
         }

@@ -39,7 +39,7 @@ impl<'a> Cluster<'a> {
             let input = RuleInput { now: self.now, ..RuleInput::default() };
             if element
                 .child("lifetime")
-                .is_some_and(|lifetime| !rules::holds(lifetime, &input, &mut self.next_change))
+                .is_some_and(|lifetime| !rules::holds(lifetime, &input, &mut self.input.0.next_change))
             {
                 continue;
             }
@@ -218,7 +218,7 @@ impl<'a> Cluster<'a> {
                 ..RuleInput::default()
             };
             let holds = rules::rule_holds(rule, &input, &mut next, 0);
-            self.next_change = next;
+            self.input.0.next_change = next;
             if !holds {
                 continue;
             }
@@ -237,7 +237,11 @@ impl<'a> Cluster<'a> {
     pub(crate) fn push_location(&mut self, location: Location) {
         let at = self.locations.len();
         let resource = location.resource;
-        self.locations.push(location);
+        // What is promoted in a bundle is its clone.
+        if let Some(clone) = self.bundled_clone(resource).filter(|_| location.role == Some(Role::Promoted)) {
+            self.rsc_mut(clone).locations.push(at);
+        }
+        self.input.0.locations.push(location);
         self.rsc_mut(resource).locations.push(at);
     }
 
@@ -347,7 +351,7 @@ impl<'a> Cluster<'a> {
         let at = self.colocations.len();
         self.rsc_mut(colocation.dependent).this_with.push(at);
         self.rsc_mut(colocation.primary).with_this.push(at);
-        self.colocations.push(colocation);
+        self.input.0.colocations.push(colocation);
     }
 
     pub(crate) fn unpack_tickets(&mut self) {
@@ -358,7 +362,10 @@ impl<'a> Cluster<'a> {
         for state in tickets.children_named("ticket_state") {
             let Some(id) = state.attribute("id") else { continue };
             let flag = |name: &str| state.attribute(name).is_some_and(score::is_true);
-            self.tickets.insert(id.to_owned(), Ticket { granted: flag("granted"), standby: flag("standby") });
+            self.input
+                .0
+                .tickets
+                .insert(id.to_owned(), Ticket { granted: flag("granted"), standby: flag("standby") });
         }
     }
 
@@ -387,7 +394,7 @@ impl<'a> Cluster<'a> {
             let loss = if !explicit && role == Some(Role::Promoted) { LossPolicy::Demote } else { loss };
             let at = self.ticket_constraints.len();
             let (id, ticket) = (id.clone(), ticket.to_owned());
-            self.ticket_constraints.push(TicketConstraint { id, resource, role, ticket, loss });
+            self.input.0.ticket_constraints.push(TicketConstraint { id, resource, role, ticket, loss });
             self.rsc_mut(resource).tickets.push(at);
         }
     }

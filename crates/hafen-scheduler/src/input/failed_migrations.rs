@@ -10,7 +10,7 @@ pub const FAILED_MIGRATION: &str = "failed_migration";
 impl<'a> Cluster<'a> {
     pub(super) fn unpack_failed_migrations(&mut self, node: NodeIndex, state: Element<'a>) {
         let operations = state.children_named(FAILED_MIGRATION).flat_map(Element::children);
-        self.failed_operations.extend(operations.map(|operation| (node, operation)));
+        self.input.0.failed_operations.extend(operations.map(|operation| (node, operation)));
     }
 
     /// What explanations say about it.

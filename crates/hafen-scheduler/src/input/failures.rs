@@ -7,7 +7,7 @@ use super::record::{Record, rc, status};
 use super::status::base_name;
 use crate::actions::operation_key;
 use crate::ledger::Cause;
-use crate::model::{Cluster, Node, NodeIndex, Operation, ResourceId, Variant};
+use crate::model::{Cluster, NodeFacts, NodeIndex, Operation, ResourceId, Variant};
 use crate::order::relation::FIRST_IMPLIES_THEN;
 use crate::score;
 
@@ -23,7 +23,7 @@ pub struct Failures {
 /// clones with or without a number.
 pub(crate) type FailuresByName = BTreeMap<String, Failures>;
 
-impl Node {
+impl NodeFacts {
     /// Reads the failure counts out of its attributes.
     pub(super) fn count_failures(&mut self) {
         self.failures.clear();
@@ -157,7 +157,7 @@ impl<'a> Cluster<'a> {
             unexpired_count = failures.count;
             let due = failures.last.saturating_add(timeout).saturating_add(1);
             if failures.count > 0 && self.now < due {
-                self.next_change.note(self.now, due);
+                self.input.0.next_change.note(self.now, due);
             }
         }
         let is_last_failure = record.id.ends_with("_last_failure_0");

@@ -69,7 +69,7 @@ impl<'a> Cluster<'a> {
             // It is told only of records that say where they come from.
             if record.element.attribute("on_node").is_some() {
                 let name = self.shown_name(history.resource).to_owned();
-                self.failed_probes.entry(name).or_default().push((history.node, found));
+                self.input.0.failed_probes.entry(name).or_default().push((history.node, found));
             }
             return;
         }
@@ -160,9 +160,8 @@ impl<'a> Cluster<'a> {
             }
             rc::NOT_RUNNING if record.is_probe() || as_expected || !self.rsc(resource).managed => {
                 record.status = status::DONE;
-                let known = self.rsc_mut(resource);
-                known.role = Role::Stopped;
-                known.next_role = Role::Unknown;
+                self.rsc_mut(resource).role = Role::Stopped;
+                self.set_next_role(resource, Role::Unknown);
                 history.on_fail = OnFail::Ignore;
             }
             rc::PROMOTED => {
@@ -196,9 +195,7 @@ impl<'a> Cluster<'a> {
     /// A failed stop that no fencing can make up for: nobody touches the resource any more.
     fn block_if_unrecoverable(&mut self, history: &NodeHistory<'a>, record: &Record<'a>) {
         if record.task == "stop" && !self.can_fence(history.node) {
-            let known = self.rsc_mut(history.resource);
-            known.managed = false;
-            known.blocked = true;
+            self.block(history.resource);
         }
     }
 
@@ -248,7 +245,7 @@ impl<'a> Cluster<'a> {
             && !matches!(history.on_fail, OnFail::Stop | OnFail::Ban | OnFail::Standby | OnFail::Fence)
         {
             history.on_fail = OnFail::Ignore;
-            self.rsc_mut(resource).next_role = Role::Unknown;
+            self.set_next_role(resource, Role::Unknown);
         }
     }
 
@@ -309,7 +306,7 @@ impl<'a> Cluster<'a> {
             "demote" => {
                 if on_fail == OnFail::Block {
                     self.rsc_mut(resource).role = Role::Promoted;
-                    self.rsc_mut(resource).next_role = Role::Stopped;
+                    self.set_next_role(resource, Role::Stopped);
                 } else if record.rc == rc::NOT_RUNNING {
                     self.rsc_mut(resource).role = Role::Stopped;
                 } else {
@@ -338,7 +335,7 @@ impl<'a> Cluster<'a> {
             .map(|(_, known)| *known)
             .take_while(|known| history(*known) == here);
         if self.node(node).online && !earlier.any(|known| key_of(known) == key_of(record.element)) {
-            self.failed_operations.push((node, record.element));
+            self.input.0.failed_operations.push((node, record.element));
         }
     }
 
@@ -352,8 +349,8 @@ impl<'a> Cluster<'a> {
         } else {
             Role::Started
         };
-        if role != Role::Started && self.rsc(resource).next_role < role {
-            self.rsc_mut(resource).next_role = role;
+        if role != Role::Started && self.rsc(resource).placing.next_role < role {
+            self.set_next_role(resource, role);
         }
         if role == Role::Stopped {
             self.ban_family(resource, None);

@@ -89,7 +89,7 @@ impl<'a> Cluster<'a> {
                 }
             }
         }
-        self.remote_history = found;
+        self.input.0.remote_history = found;
         for resource in self.resource_ids() {
             if let Some(why) = self.reason_to_leave(resource) {
                 self.leave_alone(resource, why);
@@ -143,7 +143,7 @@ impl<'a> Cluster<'a> {
         for member in self.family(top) {
             self.rsc_mut(member).left_alone = true;
         }
-        self.left_alone.push((top, why));
+        self.input.0.left_alone.push((top, why));
     }
 
     /// Once constraints are known: what they bind to such nodes, and to what is left alone, is left alone as well. From here
@@ -162,7 +162,7 @@ impl<'a> Cluster<'a> {
         while let Some((dependent, primary)) = self.bound_to_left_alone() {
             self.leave_alone(dependent, LeftAlone::With(primary));
         }
-        for node in self.nodes.iter_mut().filter(|node| node.link.connection.is_some()) {
+        for node in self.nodes_mut().filter(|node| node.link.connection.is_some()) {
             // What is ordered after something there need not wait for it.
             node.online = true;
         }
@@ -172,7 +172,7 @@ impl<'a> Cluster<'a> {
                 continue;
             }
             known.managed = false;
-            for action in known.actions.clone() {
+            for action in self.rsc(resource).actions.clone() {
                 self.act_mut(action).optional = true;
             }
         }

@@ -2,12 +2,15 @@
 
 pub(crate) mod blank;
 pub(crate) mod bundle;
+pub(crate) mod colocations;
+mod consequences;
 pub(crate) mod constraints;
 pub(crate) mod failed_migrations;
 pub(crate) mod failures;
 mod find;
 pub(crate) mod history;
 pub(crate) mod left_alone;
+mod meta;
 pub(crate) mod migration;
 mod nodes;
 pub(crate) mod nvpairs;
@@ -17,5 +20,111 @@ pub(crate) mod properties;
 pub(crate) mod record;
 mod remote;
 mod resources;
+mod revisions;
 pub(crate) mod rules;
 pub(crate) mod status;
+
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet};
+
+use hafen_cib::Cib;
+
+use crate::assign;
+use crate::build::Seen;
+use crate::date::Seconds;
+use crate::model::{Cluster, Facts, Input, NodeFacts, NodeIndex, Requires, ResourceId};
+use crate::order::Worklist;
+use crate::run::Options;
+use left_alone::RemoteHistory;
+use rules::NextChange;
+
+/// What reading the CIB has found. Anything may read it, and only this module can write it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Sealed<T>(T);
+
+impl<T> std::ops::Deref for Sealed<T> {
+    type Target = T;
+
+    #[inline]
+    fn deref(&self) -> &T {
+        &self.0
+    }
+}
+
+impl<'a> Cluster<'a> {
+    fn node_mut(&mut self, node: NodeIndex) -> &mut NodeFacts {
+        &mut self.nodes[node.at()].facts.0
+    }
+
+    fn nodes_mut(&mut self) -> impl Iterator<Item = &mut NodeFacts> {
+        self.nodes.iter_mut().map(|node| &mut node.facts.0)
+    }
+
+    fn rsc_mut(&mut self, resource: ResourceId) -> &mut Facts<'a> {
+        &mut self.resources[resource.0 as usize].facts.0
+    }
+}
+
+/// Takes the CIB in; constraints are left out.
+pub(crate) fn unpack(cib: &Cib, now: Seconds, options: Options) -> Cluster<'_> {
+    let mut cluster = Cluster {
+        input: Sealed(unread(cib, now, options)),
+        assignment: assign::begin(options),
+        nodes: Vec::new(),
+        resources: Vec::new(),
+        actions: Vec::new(),
+        free_actions: Vec::new(),
+        task_names: Vec::new(),
+        settings: BTreeMap::new(),
+        orders: Vec::new(),
+        warnings: Vec::new(),
+        stale_recurring: BTreeSet::new(),
+        worklist: Worklist::default(),
+        seen: Seen::default(),
+    };
+    cluster.find_unfencing();
+    cluster.unpack_nodes();
+    cluster.unpack_tickets();
+    cluster.unpack_resources();
+    // What asks for unfencing itself turns it on, too.
+    cluster.input.0.unfencing |=
+        cluster.resources.iter().any(|resource| resource.requires == Requires::Unfencing);
+    cluster.unpack_node_states();
+    cluster.input.0.properties.stop_all |= cluster.shuts_down();
+    cluster.fence_without_quorum();
+    cluster.unpack_history();
+    cluster.unpack_health();
+    cluster
+}
+
+/// The input with nothing but the cluster's options.
+fn unread(cib: &Cib, now: Seconds, options: Options) -> Input<'_> {
+    let document = cib.document();
+    let mut next_change = NextChange::default();
+    let properties = properties::unpack(document.root(), now, &mut next_change);
+    Input {
+        document,
+        now,
+        next_change,
+        properties,
+        decides_remote: options.remote_nodes,
+        leaves_alone: !options.remote_nodes,
+        remote_history: RemoteHistory::default(),
+        left_alone: Vec::new(),
+        top: Vec::new(),
+        by_id: BTreeMap::new(),
+        locations: Vec::new(),
+        colocations: Vec::new(),
+        ticket_constraints: Vec::new(),
+        tickets: BTreeMap::new(),
+        tags: BTreeMap::new(),
+        histories: OnceCell::new(),
+        failed_probes: BTreeMap::new(),
+        failed_operations: Vec::new(),
+        unfencing: false,
+        have_stonith_devices: false,
+        hold_still: false,
+        active_recurring: BTreeSet::new(),
+        sanitized: options.sanitized,
+    }
+}

@@ -2,9 +2,10 @@
 
 use hafen_cib::xml::Element;
 
-use super::nvpairs;
 use super::rules::RuleInput;
-use crate::model::{Cluster, Node, NodeIndex};
+use super::{Sealed, nvpairs};
+use crate::assign;
+use crate::model::{Cluster, Node, NodeFacts, NodeIndex};
 use crate::names::by_name;
 use crate::score::{self, INFINITY};
 
@@ -26,7 +27,7 @@ impl<'a> Cluster<'a> {
                 self.unpack_nameless(id);
                 continue;
             };
-            let mut node = Node {
+            let node = NodeFacts {
                 id: id.to_owned(),
                 uname: uname.to_owned(),
                 ping: element.attribute("type") == Some("ping"),
@@ -35,10 +36,9 @@ impl<'a> Cluster<'a> {
                 unclean: self.properties.startup_fencing && self.properties.stonith,
                 unseen: true,
                 score: element.attribute("score").and_then(score::parse).unwrap_or(0),
-                ..Node::default()
+                ..NodeFacts::default()
             };
-            self.add_builtin_attributes(&mut node, Some(element));
-            self.nodes.push(node);
+            self.add_node(node, Some(element));
         }
         self.unpack_remote_nodes();
         self.nodes.sort_by(|left, right| by_name(&left.uname, &right.uname));
@@ -48,7 +48,8 @@ impl<'a> Cluster<'a> {
         self.warnings.push(format!("Node {id} has no name"));
     }
 
-    pub(super) fn add_builtin_attributes(&mut self, node: &mut Node, element: Option<Element<'a>>) {
+    /// Adds a node with its attributes and capacities. It has an element if it is listed.
+    pub(super) fn add_node(&mut self, mut node: NodeFacts, element: Option<Element<'a>>) {
         node.attributes.insert("#uname".into(), node.uname.clone());
         node.attributes.insert("#id".into(), node.id.clone());
         node.attributes.insert("#kind".into(), if node.remote { "remote" } else { "cluster" }.into());
@@ -59,17 +60,26 @@ impl<'a> Cluster<'a> {
         let builtin = node.attributes.clone();
         let input = RuleInput { now: self.now, node_attributes: Some(&builtin), ..RuleInput::default() };
         if let Some(element) = element {
-            let (next, attributes) = (&mut self.next_change, &mut node.attributes);
+            let (next, attributes) = (&mut self.input.0.next_change, &mut node.attributes);
             nvpairs::unpack(element, "instance_attributes", None, &input, next, attributes);
         }
         let site = node.attributes.get("site-name").or(self.properties.values.get("cluster-name")).cloned();
         if let Some(site) = site {
             node.attributes.insert("#site-name".into(), site);
         }
-        let Some(element) = element else { return };
         let mut amounts = nvpairs::Values::new();
-        nvpairs::unpack(element, "utilization", None, &input, &mut self.next_change, &mut amounts);
-        node.utilization = nvpairs::amounts(amounts, [Some(element), None]);
+        if let Some(element) = element {
+            nvpairs::unpack(
+                element,
+                "utilization",
+                None,
+                &input,
+                &mut self.input.0.next_change,
+                &mut amounts,
+            );
+        }
+        let usage = assign::unused(nvpairs::amounts(amounts, [element, None]));
+        self.nodes.push(Node { facts: Sealed(node), usage });
     }
 
     /// Membership and transient attributes from the status section.
@@ -103,7 +113,7 @@ impl<'a> Cluster<'a> {
                 node.score = -INFINITY;
             }
         }
-        self.nodes.iter_mut().filter(|node| !node.remote).for_each(Node::count_failures);
+        self.nodes_mut().filter(|node| !node.remote).for_each(NodeFacts::count_failures);
     }
 
     /// The node that a `node_state` is about.
@@ -127,7 +137,7 @@ impl<'a> Cluster<'a> {
             "instance_attributes",
             None,
             &input,
-            &mut self.next_change,
+            &mut self.input.0.next_change,
             &mut attributes,
         );
         self.node_mut(index).attributes.extend(attributes);
@@ -216,7 +226,7 @@ impl<'a> Cluster<'a> {
         }
         let due = member.saturating_add(limit);
         if self.now < due {
-            self.next_change.note(self.now, due);
+            self.input.0.next_change.note(self.now, due);
         }
         self.now >= due
     }
@@ -236,7 +246,7 @@ impl<'a> Cluster<'a> {
             ),
             _ => return,
         };
-        for node in &mut self.nodes {
+        for node in self.nodes_mut() {
             let mut health = base;
             for (name, value) in &node.attributes {
                 if name.starts_with("#health") {
@@ -251,17 +261,6 @@ impl<'a> Cluster<'a> {
             }
             node.health = health;
         }
-    }
-
-    /// Marks a node for fencing; the first reason stays.
-    pub(crate) fn mark_unclean(&mut self, index: NodeIndex, reason: &str) {
-        if self.node(index).remote {
-            return self.mark_remote_unclean(index, reason);
-        }
-        let node = self.node_mut(index);
-        node.unclean = true;
-        node.fence_reason.get_or_insert_with(|| reason.to_owned());
-        self.possible_fencing(index);
     }
 }
 

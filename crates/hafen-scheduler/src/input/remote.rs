@@ -9,7 +9,9 @@ use super::blank::blank;
 use super::bundle::{container_of, replica_count};
 use super::nvpairs::Values;
 use super::status::records;
-use crate::model::{Cluster, Node, NodeIndex, Operation, Remote, Resource, ResourceId, Role, Task, Variant};
+use crate::model::{
+    Cluster, Facts, NodeFacts, NodeIndex, Operation, Remote, ResourceId, Role, Task, Variant,
+};
 use crate::score;
 
 /// Whether an element, or a record, is of the agent that connects to remote nodes.
@@ -24,7 +26,7 @@ pub(super) fn implied<'a>(
     element: Element<'a>,
     (provider, type_): (&str, &str),
     parameters: Values,
-) -> Resource<'a> {
+) -> Facts<'a> {
     let mut resource = blank(id, element, Variant::Primitive);
     resource.class = "ocf".to_owned();
     resource.provider = Some(provider.to_owned());
@@ -39,7 +41,7 @@ pub(super) fn implied_connection<'a>(
     element: Element<'a>,
     container: &str,
     parameters: Values,
-) -> Resource<'a> {
+) -> Facts<'a> {
     let mut connection = implied(name, element, ("pacemaker", "remote"), parameters);
     connection.meta.insert("container".into(), container.to_owned());
     connection.ops.push(Operation::implied("monitor", 30_000, Some("30s")));
@@ -92,13 +94,14 @@ impl<'a> Cluster<'a> {
             if self.nodes.iter().any(|node| node.uname.eq_ignore_ascii_case(&name)) {
                 continue;
             }
-            let mut node = Node { id: name.clone(), uname: name, remote: true, latent, ..Node::default() };
-            self.add_builtin_attributes(&mut node, None);
-            self.nodes.push(node);
+            let node =
+                NodeFacts { id: name.clone(), uname: name, remote: true, latent, ..NodeFacts::default() };
+            self.add_node(node, None);
         }
-        self.decides_remote &= self.nodes.iter().any(|node| node.remote);
-        for node in self.nodes.iter_mut().filter(|node| node.remote) {
-            node.left_alone = !self.decides_remote;
+        self.input.0.decides_remote &= self.nodes.iter().any(|node| node.remote);
+        let left_alone = !self.decides_remote;
+        for node in self.nodes_mut().filter(|node| node.remote) {
+            node.left_alone = left_alone;
             (node.unclean, node.unseen) = (false, false);
         }
     }
@@ -125,7 +128,7 @@ impl<'a> Cluster<'a> {
             connection.guest_of = Some(known.id.clone());
             self.add_meta(&mut connection);
             let connection = self.add_resource(connection);
-            self.top.push(connection);
+            self.input.0.top.push(connection);
         }
     }
 
@@ -191,7 +194,7 @@ impl<'a> Cluster<'a> {
         let connection = self.rsc(connection);
         let container = connection.container.map(|container| self.rsc(container));
         let started = connection.role == Role::Started;
-        let leaves = started && connection.next_role == Role::Stopped;
+        let leaves = started && connection.placing.next_role == Role::Stopped;
         let host_is_lost =
             matches!(connection.running_on[..], [host] if !self.node(host).online && self.node(host).unclean);
         let (online, needs_reset) = match container {
@@ -234,10 +237,10 @@ impl<'a> Cluster<'a> {
     /// After all histories: a node that leaves ends its connection, and one without a history is as its connection is.
     pub(super) fn settle_remote_nodes(&mut self) {
         for index in self.node_indices() {
-            let Node { shutdown, unpacked, link: Remote { connection, .. }, .. } = *self.node(index);
+            let NodeFacts { shutdown, unpacked, link: Remote { connection, .. }, .. } = **self.node(index);
             let Some(connection) = connection else { continue };
             if shutdown {
-                self.rsc_mut(connection).next_role = Role::Stopped;
+                self.set_next_role(connection, Role::Stopped);
             }
             if !unpacked {
                 self.judge_connection(index);
@@ -274,6 +277,6 @@ impl<'a> Cluster<'a> {
     /// The node that runs a guest now, or is to run it.
     pub(crate) fn host_of(&self, guest: NodeIndex, now: bool) -> Option<NodeIndex> {
         let machine = self.machine_of(guest)?;
-        if now { self.current_node(machine) } else { self.rsc(machine).assigned_to }
+        if now { self.current_node(machine) } else { self.rsc(machine).placing.assigned_to }
     }
 }

@@ -1,16 +1,14 @@
-//! Resources from the configuration, with their templates, meta attributes and operations.
+//! Resources from the configuration, with their templates and operations.
 
 use std::collections::BTreeSet;
 
 use hafen_cib::xml::Element;
 
+use super::Sealed;
 use super::blank::blank;
 use super::nvpairs::{self, Values};
 use super::rules::RuleInput;
-use crate::ledger::{Cause, Change};
-use crate::model::{
-    CloneOptions, Cluster, Operation, Recovery, Requires, Resource, ResourceId, Role, Variant, Weight,
-};
+use crate::model::{CloneOptions, Cluster, Facts, Operation, Resource, ResourceId, Role, Variant};
 use crate::score;
 
 /// More instances than this of one clone are not made.
@@ -23,19 +21,19 @@ impl<'a> Cluster<'a> {
         for element in resources.children() {
             if element.name() == "template" {
                 if let Some(id) = element.attribute("id") {
-                    self.tags.entry(id.to_owned()).or_default();
+                    self.input.0.tags.entry(id.to_owned()).or_default();
                 }
                 continue;
             }
             if let Some(resource) = self.unpack_resource(element, None, None) {
-                self.top.push(resource);
+                self.input.0.top.push(resource);
             }
         }
         self.add_guest_connections();
         // What is more important comes first wherever resources are looked at one after the other.
-        let mut top = std::mem::take(&mut self.top);
+        let mut top = std::mem::take(&mut self.input.0.top);
         top.sort_by_key(|resource| std::cmp::Reverse(self.rsc(*resource).priority));
-        self.top = top;
+        self.input.0.top = top;
         self.unpack_tags(configuration);
         self.link_containers();
         self.resource_ids().for_each(|resource| self.link_connection(resource));
@@ -69,7 +67,7 @@ impl<'a> Cluster<'a> {
             let Some(id) = tag.attribute("id") else { continue };
             let members =
                 tag.children_named("obj_ref").filter_map(|member| member.attribute("id")).map(str::to_owned);
-            self.tags.entry(id.to_owned()).or_default().extend(members.collect::<Vec<_>>());
+            self.input.0.tags.entry(id.to_owned()).or_default().extend(members.collect::<Vec<_>>());
         }
     }
 
@@ -98,7 +96,7 @@ impl<'a> Cluster<'a> {
                 self.warnings.push(format!("No template named '{name}' for resource '{id}'"));
                 return None;
             }
-            self.tags.entry(name.to_owned()).or_default().push(configured.to_owned());
+            self.input.0.tags.entry(name.to_owned()).or_default().push(configured.to_owned());
         }
         let attribute = |name: &str| {
             element
@@ -132,29 +130,20 @@ impl<'a> Cluster<'a> {
             }
             Variant::Clone => self.unpack_instances(handle, element),
         }
-        self.rsc_mut(handle).next_role = self.target_role(handle).unwrap_or(Role::Unknown);
+        self.set_next_role(handle, self.target_role(handle).unwrap_or(Role::Unknown));
         Some(handle)
     }
 
-    pub(crate) fn add_resource(&mut self, mut resource: Resource<'a>) -> ResourceId {
+    pub(crate) fn add_resource(&mut self, resource: Facts<'a>) -> ResourceId {
         let handle = ResourceId(u32::try_from(self.resources.len()).unwrap_or(u32::MAX));
-        resource.allowed = vec![Weight::default(); self.nodes.len()];
-        // The connection to a guest goes wherever its machine may.
-        if self.properties.symmetric || resource.is_connection() && resource.meta.contains_key("container") {
-            for (weight, node) in resource.allowed.iter_mut().zip(&self.nodes) {
-                weight.present = !node.latent && !(node.bundled && self.properties.symmetric);
-            }
-            for node in self.node_indices().filter(|node| self.nodes[node.at()].score != 0) {
-                if !resource.allowed[node.at()].present {
-                    continue;
-                }
-                let change = Change::Add(self.nodes[node.at()].score);
-                let score = &mut resource.allowed[node.at()].score;
-                self.journal.write(score, Some(handle), node, change, Cause::NodeScore);
-            }
-        }
-        self.by_id.insert(resource.id.clone(), handle);
-        self.resources.push(resource);
+        self.input.0.by_id.insert(resource.id.clone(), handle);
+        let placing = self.first_placing(handle, &resource);
+        self.resources.push(Resource {
+            facts: Sealed(resource),
+            placing,
+            actions: Vec::new(),
+            reload: false,
+        });
         handle
     }
 
@@ -181,7 +170,7 @@ impl<'a> Cluster<'a> {
         let tags = self.tags.clone();
         let instance = self.unpack_resource(child, Some(clone), Some(number));
         if number > 0 {
-            self.tags = tags;
+            self.input.0.tags = tags;
         }
         let instance = instance?;
         self.rsc_mut(clone).children.push(instance);
@@ -280,109 +269,7 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    /// An orphan has only the defaults.
-    pub(crate) fn add_orphan_defaults(&mut self, resource: &mut Resource<'a>) {
-        self.add_meta(resource);
-    }
-
-    /// Fills in meta attributes: its own, then those of what contains it, then the defaults.
-    pub(super) fn add_meta(&mut self, resource: &mut Resource<'a>) {
-        let mut meta = std::mem::take(&mut resource.meta);
-        let provider = resource.provider.clone().unwrap_or_default();
-        let input = RuleInput {
-            now: self.now,
-            agent: (resource.variant == Variant::Primitive).then_some((
-                &resource.class,
-                &provider,
-                &resource.type_,
-            )),
-            ..RuleInput::default()
-        };
-        if resource.implied.is_none() {
-            nvpairs::unpack(
-                resource.element,
-                "meta_attributes",
-                None,
-                &input,
-                &mut self.next_change,
-                &mut meta,
-            );
-        }
-        if let Some(template) = resource.template {
-            nvpairs::unpack(template, "meta_attributes", None, &input, &mut self.next_change, &mut meta);
-        }
-        if let Some(parent) = resource.parent.or(resource.bundle) {
-            for (name, value) in &self.rsc(parent).meta {
-                if !meta.contains_key(name) {
-                    meta.insert(name.clone(), value.clone());
-                }
-            }
-        }
-        if let Some(defaults) = self
-            .document
-            .root()
-            .child("configuration")
-            .and_then(|configuration| configuration.child("rsc_defaults"))
-        {
-            nvpairs::unpack(defaults, "meta_attributes", None, &input, &mut self.next_change, &mut meta);
-        }
-        self.decode_meta(resource, &meta);
-        resource.meta = meta;
-    }
-
-    fn decode_meta(&self, resource: &mut Resource<'a>, meta: &Values) {
-        let text = |name: &str| meta.get(name).map(String::as_str);
-        let number = |name: &str| text(name).and_then(score::parse);
-        let flag = |name: &str| text(name).and_then(score::parse_bool);
-        resource.managed = flag("is-managed").unwrap_or(self.properties.managed_default);
-        resource.maintenance = flag("maintenance").unwrap_or(false) || self.properties.maintenance;
-        if resource.maintenance {
-            resource.managed = false;
-        }
-        resource.priority = number("priority").unwrap_or(0);
-        resource.stickiness = number("resource-stickiness").unwrap_or(0);
-        resource.migration_threshold = match number("migration-threshold") {
-            Some(limit) if limit >= 0 => limit,
-            _ => score::INFINITY,
-        };
-        resource.failure_timeout_seconds =
-            text("failure-timeout").and_then(score::parse_milliseconds).map_or(0, score::to_seconds);
-        // The connection to a remote node moves without disturbing what runs there.
-        let is_remote = resource.is_connection() && !meta.contains_key("container");
-        resource.allow_migrate = flag("allow-migrate").unwrap_or(is_remote);
-        resource.critical = flag("critical").unwrap_or(true);
-        resource.recovery = match text("multiple-active") {
-            Some("stop_only") => Recovery::StopOnly,
-            Some("block") => Recovery::Block,
-            Some("stop_unexpected") => Recovery::StopUnexpected,
-            _ => Recovery::StopStart,
-        };
-        resource.fence_device_unfences = text("provides") == Some("unfencing");
-        let default = if resource.stonith_device || resource.is_connection() {
-            Requires::Quorum
-        } else if resource.variant == Variant::Primitive && self.unfencing && self.properties.stonith {
-            Requires::Unfencing
-        } else if self.properties.stonith {
-            Requires::Fencing
-        } else if self.properties.no_quorum == crate::model::NoQuorumPolicy::Ignore {
-            Requires::Nothing
-        } else {
-            Requires::Quorum
-        };
-        resource.requires = match text("requires") {
-            Some("nothing") => Requires::Nothing,
-            Some("quorum") => Requires::Quorum,
-            // Even where fencing is disabled.
-            Some("fencing") => Requires::Fencing,
-            Some("unfencing") if resource.stonith_device => Requires::Quorum,
-            Some("unfencing") if self.properties.stonith => Requires::Unfencing,
-            Some("unfencing") => Requires::Quorum,
-            _ => default,
-        };
-        resource.next_role = Role::Unknown;
-    }
-
-    fn add_operations(&mut self, resource: &mut Resource<'a>) {
+    fn add_operations(&mut self, resource: &mut Facts<'a>) {
         // A template's operation is inherited where the resource has none of the same name and role.
         let mut seen: BTreeSet<(String, Role)> = BTreeSet::new();
         let own = resource.element.child("operations");
@@ -422,12 +309,26 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    fn add_utilization(&mut self, resource: &mut Resource<'a>) {
+    fn add_utilization(&mut self, resource: &mut Facts<'a>) {
         let mut amounts = Values::new();
         let input = RuleInput { now: self.now, ..RuleInput::default() };
-        nvpairs::unpack(resource.element, "utilization", None, &input, &mut self.next_change, &mut amounts);
+        nvpairs::unpack(
+            resource.element,
+            "utilization",
+            None,
+            &input,
+            &mut self.input.0.next_change,
+            &mut amounts,
+        );
         if let Some(template) = resource.template {
-            nvpairs::unpack(template, "utilization", None, &input, &mut self.next_change, &mut amounts);
+            nvpairs::unpack(
+                template,
+                "utilization",
+                None,
+                &input,
+                &mut self.input.0.next_change,
+                &mut amounts,
+            );
         }
         resource.utilization = nvpairs::amounts(amounts, [Some(resource.element), resource.template]);
     }
@@ -444,10 +345,12 @@ impl<'a> Cluster<'a> {
         };
         for element in resources.descendants() {
             match element.name() {
-                "primitive" => self.have_stonith_devices |= element.attribute("class") == Some("stonith"),
+                "primitive" => {
+                    self.input.0.have_stonith_devices |= element.attribute("class") == Some("stonith")
+                }
                 // Wherever it stands, used or not.
                 "meta_attributes" => {
-                    self.unfencing |= element.children_named("nvpair").any(|pair| {
+                    self.input.0.unfencing |= element.children_named("nvpair").any(|pair| {
                         matches!(pair.attribute("name"), Some("provides" | "requires"))
                             && pair.attribute("value") == Some("unfencing")
                     });

@@ -13,20 +13,21 @@ fn contradictions(source: &str) -> Vec<String> {
     let mut cluster = unpack(&cib, 1_700_000_000, options);
     cluster.run_all();
     let ledger = cluster.ledger();
+    let mut found = cluster.assignment.journal.contradictions.clone();
     for resource in cluster.resource_ids() {
         for node in cluster.node_indices() {
-            let has = cluster.rsc(resource).allowed[node.at()].score;
-            let told = cluster.journal.replay(resource, node, Measure::Placement);
+            let has = cluster.rsc(resource).placing.allowed[node.at()].score;
+            let told = cluster.assignment.journal.replay(resource, node, Measure::Placement);
             if has != told {
                 let id = &cluster.rsc(resource).id;
-                cluster.journal.contradictions.push(format!("at the end {id}: {has}, not {told}"));
+                found.push(format!("at the end {id}: {has}, not {told}"));
             }
         }
     }
     for decision in &ledger.decisions {
         assert!(decision.entries <= ledger.entries.len());
     }
-    std::mem::take(&mut cluster.journal.contradictions)
+    found
 }
 
 #[allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests read files")]
@@ -91,6 +92,6 @@ fn entries_name_their_cause() {
     assert!(silent.plan.ledger.entries.is_empty() && silent.scores.is_empty());
     let mut cluster = unpack(&cib, 1_700_000_000, Options::default());
     cluster.run_all();
-    let kept = (cluster.journal.notes.capacity(), cluster.journal.decisions.capacity());
+    let kept = (cluster.assignment.journal.notes.capacity(), cluster.assignment.journal.decisions.capacity());
     assert_eq!(kept, (0, 0), "nobody asks: nothing is allocated");
 }

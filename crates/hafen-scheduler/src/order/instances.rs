@@ -115,7 +115,8 @@ impl Cluster<'_> {
             if !known.children.is_empty() {
                 continue;
             }
-            let nodes = if current { known.running_on.as_slice() } else { known.assigned_to.as_slice() };
+            let nodes =
+                if current { known.running_on.as_slice() } else { known.placing.assigned_to.as_slice() };
             for &node in nodes {
                 if place.is_some_and(|place| place != node) {
                     return None;
@@ -145,7 +146,7 @@ impl Cluster<'_> {
     pub(crate) fn state_of(&self, resource: ResourceId, current: bool) -> Role {
         let roles = self.family(resource).into_iter().filter_map(|member| {
             let known = self.rsc(member);
-            known.children.is_empty().then_some(if current { known.role } else { known.next_role })
+            known.children.is_empty().then_some(if current { known.role } else { known.placing.next_role })
         });
         roles.max().unwrap_or_default()
     }
@@ -157,7 +158,7 @@ impl Cluster<'_> {
         }
         let mut changed = false;
         for member in self.family(instance) {
-            if self.rsc(member).children.is_empty() && self.rsc(member).assigned_to.is_some() {
+            if self.rsc(member).children.is_empty() && self.rsc(member).placing.assigned_to.is_some() {
                 self.place(member, None, true, true);
                 changed = true;
             }

@@ -4,6 +4,7 @@ mod blocked;
 mod configured;
 mod flags;
 mod instances;
+mod load;
 mod migrations;
 mod ordered;
 mod probes;

@@ -101,7 +101,9 @@ impl Cluster<'_> {
             (Task::Stop, Connection::Lost) => {
                 self.mark_unclean(node, "resources are active but connection is unrecoverable");
             }
-            (Task::Stop, _) if state == Connection::Up || self.rsc(connection).next_role == Role::Stopped => {
+            (Task::Stop, _)
+                if state == Connection::Up || self.rsc(connection).placing.next_role == Role::Stopped =>
+            {
                 self.before_stop_of(connection, action, THEN_IMPLIES_FIRST);
             }
             (Task::Stop, _) | (Task::Demote, Connection::Coming) => {
@@ -126,8 +128,8 @@ impl Cluster<'_> {
     fn connection_state(&self, node: NodeIndex, connection: ResourceId) -> Connection {
         let known = self.rsc(connection);
         let member = self.current_node(connection).map(|member| self.node(member));
-        let stops = known.next_role == Role::Stopped;
-        if !stops && known.assigned_to.is_some() {
+        let stops = known.placing.next_role == Role::Stopped;
+        if !stops && known.placing.assigned_to.is_some() {
             let migrates = known.running_on.len() > 1 && known.migration_target.is_some();
             let usable = member.is_some_and(|member| member.online && !member.unclean) && !migrates;
             return if usable { Connection::Up } else { Connection::Coming };
@@ -171,7 +173,7 @@ impl Cluster<'_> {
     pub(crate) fn router_of(&self, action: ActionId) -> Option<NodeIndex> {
         let known = self.act(action);
         let connection = self.node(known.node?).link.connection.filter(|_| known.task != Task::Fence)?;
-        let (before, after) = (self.current_node(connection), self.rsc(connection).assigned_to);
+        let (before, after) = (self.current_node(connection), self.rsc(connection).placing.assigned_to);
         let leaves = matches!(
             self.named_task(action),
             Task::Cancel | Task::Stop | Task::Demote | Task::MigrateTo | Task::MigrateFrom

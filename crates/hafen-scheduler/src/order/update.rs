@@ -181,7 +181,7 @@ impl Cluster<'_> {
             if self.act(first).task == Task::ReloadAgent
                 && let Some(resource) = self.act(first).resource
             {
-                self.rsc_mut(resource).reload = false;
+                self.resources[resource.0 as usize].reload = false;
             }
         }
         let end = self.end_of(first, then);
