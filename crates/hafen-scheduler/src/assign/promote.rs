@@ -270,9 +270,11 @@ impl<'a> Cluster<'a> {
             if self.state_of(instance, true) != Role::Promoted {
                 return None;
             }
-        } else if fitness < 0 || !self.node(node).available() || counts[node.at()] >= node_max {
-            return None;
-        } else if self.node(node).guest && self.host_of(node, false).is_none() {
+        } else if fitness < 0
+            || !self.node(node).available()
+            || counts[node.at()] >= node_max
+            || (self.node(node).guest && self.host_of(node, false).is_none())
+        {
             return None;
         }
         self.rsc(clone).placing.allowed[node.at()].present.then_some(node)
