@@ -29,8 +29,9 @@ pub struct BrokenMigration {
     pub trouble: Option<String>,
     /// How many migrations from this host have failed in a row.
     pub count: u32,
-    /// The transfer ended only after [`Step::Discard`], so that step is repeated.
-    pub arrived_late: bool,
+    /// An answer has led back to an earlier step. That happens once.
+    #[serde(rename = "arrived_late")]
+    pub went_back: bool,
 }
 
 /// An action of an agent that settles a broken migration. It gets the parameters and meta attributes of the `migrate_to`.

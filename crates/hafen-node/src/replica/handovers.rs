@@ -107,7 +107,7 @@ impl Replica {
                 next: Some(Step::Abort),
                 trouble: None,
                 count,
-                arrived_late: false,
+                went_back: false,
             };
             status.broken_migrations.insert(order.resource.clone(), broken);
             return Some(Progress::Open);
@@ -127,10 +127,15 @@ impl Replica {
         let (source, broken) =
             self.broken_by(&result.order).filter(|(_, broken)| broken.next == Some(step))?;
         let mut next = after(step, found_by(result));
-        if (step, found_by(result)) == (Step::Resume, Some(Found::Left))
-            && !std::mem::replace(&mut broken.arrived_late, true)
-        {
-            next = Ok(Step::Discard);
+        let again = match (step, found_by(result)) {
+            // The transfer ended only after the target had looked.
+            (Step::Resume, Some(Found::Left)) => Some(Step::Discard),
+            // The guest was started on the target meanwhile, and a copy that the source still holds is outdated.
+            (Step::Discard, Some(Found::Running)) => Some(Step::Release),
+            _ => None,
+        };
+        if let Some(again) = again.filter(|_| !broken.went_back) {
+            (next, broken.went_back) = (Ok(again), true);
         }
         broken.next = next.ok();
         broken.trouble = (next == Ok(step)).then(|| result.exit_reason.clone());

@@ -223,3 +223,15 @@ fn what_a_target_without_a_daemon_may_have_resumed_starts_nowhere_else() {
         assert!(!done.contains("start"), "after {seconds} s: {done}\n{}", world.story());
     }
 }
+
+#[test]
+fn a_paused_copy_is_destroyed_where_the_guest_was_started_on_the_target_meanwhile() {
+    let answers = [(1, "abort", HELD), (2, "inspect", UNKNOWN), (2, "discard", Found::Running as i32)];
+    let mut world = broken("", &[&answers[..], &[(1, "release", LEFT)]].concat());
+    let done = done_after(&mut world, 15);
+    assert!(done.starts_with("1 to, 1 abort, 2 inspect, 2 discard, 1 release"), "{done}");
+
+    // A guest that does run on both is asked about once more, and no longer.
+    let mut world = broken("", &[(2, "discard", Found::Running as i32)]);
+    assert_eq!(done_after(&mut world, 15), "1 to, 1 abort, 2 discard, 1 release, 2 discard");
+}
