@@ -102,13 +102,8 @@ impl Replica {
             history::record_stay(status, order);
             let before = status.broken_migrations.get(&order.resource).map_or(0, |broken| broken.count);
             let (failure, count) = (result.clone(), before.saturating_add(1));
-            let broken = BrokenMigration {
-                failure,
-                next: Some(Step::Abort),
-                trouble: None,
-                count,
-                went_back: false,
-            };
+            let broken =
+                BrokenMigration { failure, next: Some(Step::Abort), trouble: None, count, went_back: false };
             status.broken_migrations.insert(order.resource.clone(), broken);
             return Some(Progress::Open);
         }
