@@ -238,6 +238,18 @@ impl Change<'_> {
             .collect()
     }
 
+    /// Waits until systemd-networkd has set the old addresses, before the worker adds those that it remembers.
+    /// systemd-networkd 252 loops for good if somebody else adds an address that it is about to set.
+    fn await_old_addresses(&self, names: &[String]) -> Option<Step> {
+        let has_addresses =
+            |name: &&String| self.old.interfaces.get(*name).is_some_and(|one| !one.addresses.is_empty());
+        let options: String =
+            names.iter().filter(has_addresses).map(|name| format!(" --interface={name}:off")).collect();
+        (self.facts.manager == Manager::Networkd && !options.is_empty()).then(|| {
+            Step::attempt(format!("/lib/systemd/systemd-networkd-wait-online --timeout=30{options}"))
+        })
+    }
+
     fn switch(&self, names: Vec<String>, files: Vec<FileChange>, work: &mut Work) {
         if names.is_empty() {
             return files.into_iter().for_each(|file| work.write(file));
@@ -247,6 +259,7 @@ impl Change<'_> {
         work.steps.extend(self.up(&names, &self.new, Step::run));
         work.undo.splice(0..0, self.down(&names, &self.new, &self.old));
         work.undo.extend(self.up(&names, &self.old, Step::attempt));
+        work.undo.extend(self.await_old_addresses(&names));
         let gateways = self.wanted.values().flat_map(|one| &one.gateways).copied().map(Witness::Gateway);
         let portals =
             self.site.iscsi.values().flat_map(|san| &san.portals).map(|portal| Witness::Portal(portal.0));

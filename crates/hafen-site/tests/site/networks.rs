@@ -74,6 +74,18 @@ fn both_managers_get_what_the_site_file_says_and_only_once() {
 }
 
 #[test]
+fn a_rollback_adds_no_address_while_networkd_sets_it() {
+    let hosts = networkd_hosts();
+    let mut work = plan(&site(BOOK), &hosts).works.remove(0).2;
+    work.remember(&hosts[1].links);
+    has(
+        commands(&work.undo).join(", "),
+        "systemctl restart systemd-networkd, /lib/systemd/systemd-networkd-wait-online --timeout=30 --interface=eth0:off, \
+         ip link set dev eth0 up, ip address add 10.0.0.12/24 dev eth0",
+    );
+}
+
+#[test]
 fn only_what_changes_is_restarted() {
     let mut hosts = plain_hosts();
     apply(&plan(&site(BOOK), &hosts), &mut hosts);
