@@ -157,6 +157,13 @@ impl Replica {
         self.is_connected() && self.disk == "UpToDate" && self.peer_disk == "UpToDate"
     }
 
+    /// Whether its VM can migrate, as the source or the target sees it. A VM may leave a failed disk, but not go to one.
+    pub fn allows_migration(&self, is_source: bool) -> bool {
+        let (source, target) =
+            if is_source { (&self.disk, &self.peer_disk) } else { (&self.peer_disk, &self.disk) };
+        self.is_connected() && target == "UpToDate" && ["UpToDate", "Diskless"].contains(&source.as_str())
+    }
+
     /// Whether it has the current data, or reaches them.
     pub fn has_data(&self) -> bool {
         self.disk == "UpToDate" || self.is_connected() && self.peer_disk == "UpToDate"

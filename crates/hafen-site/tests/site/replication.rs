@@ -192,3 +192,21 @@ fn the_state_of_a_copy_is_told_with_its_fix() {
     has(told(|one| one.connection = "StandAlone".into()), "the disk under vms is not attached");
     has(told(|one| one.is_split = true), "split brain");
 }
+
+#[test]
+fn a_vm_migrates_away_from_a_failed_disk_and_never_to_one() {
+    for (connection, source, target, is_allowed) in [
+        ("Connected", "UpToDate", "UpToDate", true),
+        ("Connected", "Diskless", "UpToDate", true),
+        ("Connected", "UpToDate", "Diskless", false),
+        ("Connected", "UpToDate", "Inconsistent", false),
+        ("Connected", "Inconsistent", "UpToDate", false),
+        ("Connecting", "UpToDate", "UpToDate", false),
+    ] {
+        for (is_source, disk, peer_disk) in [(true, source, target), (false, target, source)] {
+            let (connection, disk, peer_disk) = (connection.into(), disk.into(), peer_disk.into());
+            let replica = Replica { connection, disk, peer_disk, ..Replica::default() };
+            assert_eq!(replica.allows_migration(is_source), is_allowed, "{is_source} {replica:?}");
+        }
+    }
+}

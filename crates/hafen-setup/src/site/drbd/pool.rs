@@ -183,23 +183,23 @@ impl Volume {
         let peer = peer(&host, &name)?;
         let now = awaited(&name, |one| one.is_split || one.has_data())?;
         let refuse = |(what, fix): (String, String)| Err(SetupError::state(what, fix));
+        let is_source = now.role == "Primary" && !is_target(&name);
         let is_usable = if lock == Lock::Shared {
-            now.is_in_step()
+            now.allows_migration(is_source)
         } else {
             now.role == "Primary" || now.has_data() && !now.is_split
         };
         if !is_usable {
             return refuse(now.trouble(&name, &host.name, &peer).unwrap_or((
-                format!("{name} is being synchronized"),
-                "Wait for the end of that".to_owned(),
+                format!(
+                    "{name} has no current copy on {}",
+                    if now.disk == "UpToDate" { &peer } else { &host.name }
+                ),
+                "See `hafen status`".to_owned(),
             )));
         }
         if lock == Lock::Shared {
-            disk::write_whole(
-                &shared_mark(&name),
-                if now.role == "Primary" && !is_target(&name) { b"source" } else { b"target" },
-                0o600,
-            )?;
+            disk::write_whole(&shared_mark(&name), if is_source { b"source" } else { b"target" }, 0o600)?;
             run(&["net-options", "--allow-two-primaries=yes", &name])?;
         } else if now.peer_role == "Primary" {
             return refuse((format!("{peer} has {name} in use"), String::new()));
