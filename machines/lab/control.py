@@ -16,6 +16,7 @@ from .common import GUESTS, NETWORKS, SOURCES, STATE, LabError, number, run
 from .machine import Spec
 
 BOOT_LIMIT_S = 300
+PAUSE_LIMIT_S = 4
 SSH_OPTIONS = (
     "StrictHostKeyChecking=no UserKnownHostsFile=/dev/null LogLevel=ERROR BatchMode=yes ConnectTimeout=20 "
     "KexAlgorithms=curve25519-sha256 ServerAliveInterval=2 ServerAliveCountMax=30 ControlMaster=auto ControlPersist=600"
@@ -23,16 +24,20 @@ SSH_OPTIONS = (
 
 
 def retry(check: Callable[[], object], limit: float, pause: float = 1) -> None:
-    """Calls `check` until it does not fail. After the time limit its last failure is raised."""
+    """Calls `check` until it does not fail. After the time limit its last failure is raised.
+
+    A slow check is followed by a longer pause: else it would take the machine's one core from what it waits for.
+    """
     end = time.monotonic() + limit
     while True:
+        began = time.monotonic()
         try:
             check()
             return
         except LabError as error:
             if time.monotonic() > end:
                 raise LabError(f"after {limit:.0f} s: {error}") from error
-        time.sleep(pause)
+        time.sleep(max(pause, min(3 * (time.monotonic() - began), PAUSE_LIMIT_S)))
 
 
 def up(build: images.Build, kind: str, hosts: int, *, xen: bool, stays: bool, hypervisor: str = "") -> None:

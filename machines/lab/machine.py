@@ -11,9 +11,12 @@ from typing import Any, Self
 
 from .common import CARDS, GUESTS, STATE, LabError, number
 
+# No commas: for Xen, they are part of a list of files.
 LINUX_OPTIONS = (
     "rw net.ifnames=0 quiet panic=1 mitigations=off nokaslr audit=0 apparmor=0 lsm=none cryptomgr.notests "
-    "random.trust_cpu=on tsc=reliable no_timer_check nowatchdog rcupdate.rcu_expedited=1 systemd.show_status=error"
+    "random.trust_cpu=on tsc=reliable no_timer_check nowatchdog rcupdate.rcu_expedited=1 systemd.show_status=error "
+    "preempt=none psi=0 highres=off hardened_usercopy=off randomize_kstack_offset=off init_on_alloc=0 "
+    "cgroup.memory=nokmem cgroup.memory=nosocket"
 )
 # Without eager-fpu and xsave=0, FPU state leaks between domains under emulation.
 XEN_OPTIONS = (
