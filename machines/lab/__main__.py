@@ -9,7 +9,7 @@ import shutil
 import sys
 from pathlib import Path
 
-from . import control, images, report, scenario
+from . import book, control, images, report, scenario
 from .client import ask
 from .common import CACHE, NETWORKS, PROJECT, LabError, say
 
@@ -40,7 +40,9 @@ def parser() -> argparse.ArgumentParser:
     link.add_argument("state", choices=("up", "down"))
     run = verbs.add_parser("run", parents=[built], help="run scenarios and write a report")
     run.add_argument("scenarios", nargs="+", help=f"all, a folder, or: {', '.join(scenario.names())}")
-    run.add_argument("--keep", action="store_true", help="stop at the first failure, and leave its machines up")
+    labs = run.add_mutually_exclusive_group()
+    labs.add_argument("--keep", action="store_true", help="stop at the first failure, and leave its machines up")
+    labs.add_argument("--jobs", type=int, choices=range(1, 17), default=1, metavar="N", help="run N scenarios at once")
     run.add_argument("--resume", action="store_true", help="skip those that have passed with this program")
     return top
 
@@ -86,10 +88,11 @@ def main(given: argparse.Namespace) -> int:
         case "link":
             ask(f"link {given.host} {given.network} {given.state}")
         case "run":
-            names = scenario.names() if given.scenarios == ["all"] else given.scenarios
+            names = book.in_order(scenario.names()) if given.scenarios == ["all"] else given.scenarios
             build = images.Build(given.debian, given.program.resolve())
             scenarios = [scenario.find(name) for name in names]
-            return 0 if report.run_all(build, scenarios, keep=given.keep, resume=given.resume) else 1
+            passed = report.run_all(build, scenarios, keep=given.keep, resume=given.resume, jobs=given.jobs)
+            return 0 if passed else 1
     return 0
 
 

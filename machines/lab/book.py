@@ -1,23 +1,36 @@
 """The table in docs/book.md, with the results of a run."""
 
 import re
+from dataclasses import dataclass
 
 from .common import PROJECT
 
 
-def rows() -> list[tuple[str, str, list[str]]]:
-    """Each row's section, its task, and the scenarios that show it."""
-    lines = (PROJECT / "docs/book.md").read_text().splitlines()
-    cells = [line.strip("| ").split(" | ") for line in lines if re.match(r"\| \d", line)]
-    return [(row[0], row[1], re.findall(r"`([\w-]+)`", row[3])) for row in cells]
+@dataclass(frozen=True)
+class Row:
+    section: str
+    task: str
+    # How it is done here, and what does not work.
+    remarks: str
+    scenarios: list[str]
 
 
-def table(results: dict[str, bool]) -> str:
-    """The rows of which a scenario was run."""
-    words = {True: "passed", False: "FAILED", None: "not run"}
-    text = "".join(
-        f"| {section} | {task} | {', '.join(f'{name}: {words[results.get(name)]}' for name in names)} |\n"
-        for section, task, names in rows()
-        if results.keys() & names
-    )
-    return text and f"\n## The book\n\n| Section | Task | Scenarios |\n|---|---|---|\n{text}"
+def rows() -> list[Row]:
+    text = re.sub(r"\[([^]]+)\]\([^)]+\)", r"\1", (PROJECT / "docs/book.md").read_text())
+    cells = [line.strip("| ").split(" | ") for line in text.splitlines() if line.startswith("| ")][1:]
+    return [Row(row[0], row[1], row[2], re.findall(r"`([\w-]+)`", row[3])) for row in cells]
+
+
+def in_order(names: list[str]) -> list[str]:
+    """The book's scenarios chapter by chapter, then the others."""
+    return list(dict.fromkeys([*(name for row in rows() for name in row.scenarios if name in names), *names]))
+
+
+def table(results: dict[str, str]) -> str:
+    """The rows of which a scenario is in the run."""
+    text = ""
+    for row in rows():
+        if results.keys() & row.scenarios:
+            shown = ", ".join(f"{name}: {results.get(name, 'not run')}" for name in row.scenarios)
+            text += f"| {row.section} | {row.task} | {row.remarks} | {shown} |\n"
+    return text and f"\n## The book\n\n| Section | Task | With Hafen | Scenarios |\n|---|---|---|---|\n{text}"

@@ -10,6 +10,7 @@ from pathlib import Path
 SOURCES = Path(__file__).resolve().parent.parent
 PROJECT = SOURCES.parent
 CACHE = PROJECT / "target" / "machines"
+REPORT = CACHE / "report"
 # Not in the checkout: the path of a Unix socket must be short.
 STATE = Path(os.environ.get("HAFEN_MACHINES", "/var/lib/hafen-machines"))
 

@@ -1,5 +1,6 @@
 """Kernels and disk images, built from Debian's packages and Hafen's, and cached."""
 
+import fcntl
 import gzip
 import lzma
 import shutil
@@ -48,15 +49,19 @@ class Build:
 def cached(name: str, key: str, make: Callable[[Path], None]) -> Path:
     """The folder that `make` fills, once for each key. It replaces those of other keys."""
     folder = CACHE / name / key
-    if not folder.exists():
-        say(f"building {name}")
-        began = time.monotonic()
-        shutil.rmtree(folder.parent, ignore_errors=True)
-        unfinished = folder.with_suffix(".new")
-        unfinished.mkdir(parents=True)
-        make(unfinished)
-        unfinished.rename(folder)
-        say(f"built {name} in {time.monotonic() - began:.0f} s")
+    folder.parent.parent.mkdir(parents=True, exist_ok=True)
+    with (CACHE / f"{name}.lock").open("w") as lock:
+        # Another lab of the same run may be building it.
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not folder.exists():
+            say(f"building {name}")
+            began = time.monotonic()
+            shutil.rmtree(folder.parent, ignore_errors=True)
+            unfinished = folder.with_suffix(".new")
+            unfinished.mkdir(parents=True)
+            make(unfinished)
+            unfinished.rename(folder)
+            say(f"built {name} in {time.monotonic() - began:.0f} s")
     return folder
 
 

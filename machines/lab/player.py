@@ -31,10 +31,11 @@ def must_be_off(hosts: list[str]) -> None:
 
 
 class Player:
-    def __init__(self, build: images.Build, log: TextIO, *, stays: bool) -> None:
+    def __init__(self, build: images.Build, log: TextIO, *, stays: bool, quiet: bool) -> None:
         self.build = build
         self.log = log
         self.stays = stays
+        self.quiet = quiet
         self.began = self.mark = time.monotonic()
         self.measured: list[tuple[str, float]] = []
         self.tokens: list[str] = []
@@ -43,7 +44,8 @@ class Player:
     def play(self, file: Path) -> None:
         for step in scenario.read(file):
             line = f"{time.monotonic() - self.began:6.1f} s  {step.text}"
-            say(line)
+            if not self.quiet:
+                say(line)
             print(line, file=self.log, flush=True)
             try:
                 self.carry_out(step)
@@ -68,7 +70,7 @@ class Player:
                 hypervisor = str(images.old_xen(self.build.debian))
                 control.up(self.build, kind, int(count), xen=True, stays=self.stays, hypervisor=hypervisor)
             case ["resume", name]:
-                self.resume(SOURCES / "stands" / name)
+                self.resume(scenario.STANDS / name)
             case ["kill" | "boot" as verb, *hosts] if hosts:
                 for host in hosts:
                     ask(f"power {host} {'off' if verb == 'kill' else 'on'} lab")

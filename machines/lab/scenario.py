@@ -8,6 +8,7 @@ from pathlib import Path
 from .common import SOURCES, LabError
 
 SCENARIOS = SOURCES / "scenarios"
+STANDS = SOURCES / "stands"
 COMMAND = re.compile(r"(?P<until>until )?(?P<host>host\d|all)# (?P<command>.+)")
 
 
@@ -74,7 +75,13 @@ def read(file: Path) -> list[Step]:
     return parse(file.read_text(encoding="utf-8-sig", errors="replace"))
 
 
+def stands(folder: Path) -> list[Path]:
+    """The files whose snapshots a scenario loads."""
+    text = (folder / "steps").read_text(encoding="utf-8-sig", errors="replace")
+    return [STANDS / name for name in re.findall(r"^\s*resume\s+(\S+)", text, re.MULTILINE)]
+
+
 def purpose(file: Path) -> str:
     """The comment at the beginning."""
     lines = file.read_text(encoding="utf-8-sig", errors="replace").splitlines()
-    return " ".join(line.lstrip("# ") for line in takewhile(lambda line: line.startswith("#"), lines)).replace("|", "/")
+    return " ".join(line.lstrip("# ") for line in takewhile(lambda line: line.startswith("#"), lines))

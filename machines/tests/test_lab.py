@@ -2,6 +2,7 @@
 
 import re
 import tempfile
+import threading
 import unittest
 from pathlib import Path
 from unittest import mock
@@ -10,6 +11,7 @@ from lab import book, report, scenario
 from lab.common import PROJECT, SOURCES, LabError
 from lab.heartbeats import Heartbeats
 from lab.images import Build
+from lab.job import Outcome
 
 GUIDE = [
     "install",
@@ -72,37 +74,68 @@ class Steps(unittest.TestCase):
 
 
 class Report(unittest.TestCase):
-    def test_resume_skips_only_what_has_passed_with_the_same_program_and_steps(self):
-        top = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.enterContext(mock.patch.object(report, "FOLDER", top / "report"))
+    def setUp(self):
+        self.top = top = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.enterContext(mock.patch.object(report, "REPORT", top / "report"))
+        self.enterContext(mock.patch.object(scenario, "STANDS", top))
         self.enterContext(mock.patch.object(report.control, "must_be_down"))
         self.enterContext(mock.patch.object(report, "say"))
         self.enterContext(mock.patch("builtins.print"))
-        run_one = self.enterContext(mock.patch.object(report, "run_one"))
-        run_one.side_effect = lambda _, folder, keep: (folder.name == "good", f"| {folder.name} |\n")
-        for file in ("good/steps", "bad/steps", "program"):
+        self.job = self.enterContext(mock.patch.object(report.job, "run", side_effect=self.outcome))
+        for file in ("good/steps", "bad/steps", "program", "stand", "other"):
             (top / file).parent.mkdir(exist_ok=True)
-            (top / file).write_text("first")
+            (top / file).write_text("# Its purpose.\nresume stand\n")
 
-        def played(resume=True):
-            run_one.reset_mock()
-            build = Build("12", top / "program")
-            self.assertFalse(report.run_all(build, [top / "good", top / "bad"], keep=False, resume=resume))
-            self.assertIn("| good |\n| bad |\n", (top / "report/report.md").read_text())
-            return [call.args[1].name for call in run_one.call_args_list]
+    def outcome(self, _build, folder, _lab, **_):
+        return Outcome("" if folder.name == "good" else "host1# a | b", 7, ["pause: 2.0 s"])
 
-        self.assertEqual([played(), played(), played(resume=False)], [["good", "bad"], ["bad"], ["good", "bad"]])
-        for file in ("program", "good/steps", "report/good.passed"):
-            (top / file).write_text("second")
-            self.assertEqual([played(), played()], [["good", "bad"], ["bad"]], file)
+    def played(self, names=("good", "bad"), **options):
+        self.job.reset_mock()
+        folders = [self.top / name for name in names]
+        options = {"keep": False, "resume": True, **options}
+        self.assertFalse(report.run_all(Build("12", self.top / "program"), folders, **options))
+        self.text = (self.top / "report/report.md").read_text()
+        return [call.args[1].name for call in self.job.call_args_list]
+
+    def test_resume_skips_only_what_has_passed_with_the_same_program_and_steps(self):
+        both = ["good", "bad"]
+        self.assertEqual([self.played(), self.played(), self.played(resume=False)], [both, ["bad"], both])
+        (self.top / "other").write_text("second")
+        self.assertEqual(self.played(), ["bad"])
+        self.assertIn("| good | Its purpose. | passed | 7 s | pause: 2.0 s |", self.text)
+        for file in ("program", "stand", "good/steps", "report/good.passed"):
+            (self.top / file).write_text("second")
+            self.assertEqual([self.played(), self.played()], [both, ["bad"]], file)
+
+    def test_it_names_the_step_that_failed_and_counts_what_was_not_run(self):
+        self.assertEqual(self.played(("bad", "good"), keep=True), ["bad"])
+        self.assertIn("0 passed, 1 failed, 1 not run", self.text)
+        self.assertIn(r"| FAILED: `` host1# a \| b `` |", self.text)
+
+    def test_jobs_run_at_once_in_labs_of_their_own(self):
+        both_run = threading.Barrier(2, timeout=60)
+
+        def outcome(*given, **_):
+            both_run.wait()
+            return self.outcome(*given)
+
+        self.job.side_effect = outcome
+        self.assertCountEqual(self.played(jobs=2), ["good", "bad"])
+        self.assertEqual(len({call.args[2] for call in self.job.call_args_list}), 2)
+        self.assertRegex(self.text, r"\| good .*\n\| bad ")
 
 
 class Guide(unittest.TestCase):
-    def test_the_table_of_the_book_names_scenarios_that_exist(self):
-        named = {name for _, _, names in book.rows() for name in names}
-        self.assertGreater(len(named), 10)
-        self.assertEqual(named - set(scenario.names()), set())
-        self.assertIn("xen-failover: FAILED", book.table({"xen-failover": False}))
+    def test_each_row_of_the_book_names_scenarios_that_exist(self):
+        self.assertGreater(len(book.rows()), 20)
+        for row in book.rows():
+            self.assertTrue(row.scenarios and set(row.scenarios) <= set(scenario.names()), row)
+        self.assertIn("xen-failover: FAILED", book.table({"xen-failover": "FAILED"}))
+
+    def test_the_book_is_played_first_and_nothing_is_left_out(self):
+        names = book.in_order(scenario.names())
+        self.assertEqual(sorted(names), scenario.names())
+        self.assertTrue(names.index("first-cluster") < names.index("san-book") < names.index("alerts"))
 
     def test_every_command_is_a_step_of_a_scenario(self):
         files = [*SOURCES.glob("scenarios/*/steps"), *SOURCES.glob("stands/*")]
