@@ -34,6 +34,8 @@ pub(super) enum Condition {
     NotifiedClone,
     /// Its volume group is active on one host: it is `exclusive`, and in no clone.
     OnOneHost,
+    /// `activate_vgs` is off. It is on by default.
+    ActivatesNoGroups,
     /// The parameter `nic` names no alias (`eth0:1`).
     NoAliasedInterface,
 }
@@ -121,6 +123,7 @@ pub(super) const CLUSTER_VOLUMES: &[Agent] = &[
         today: "ocf:hafen:lvmlockd",
         change: Change::Exchange(Exchange {
             strange: &["with_cmirrord", "daemon_options", "activate_vgs", "exclusive"],
+            condition: Condition::ActivatesNoGroups,
             ..LVMLOCKD
         }),
     },
@@ -139,6 +142,16 @@ pub(super) const CLUSTER_VOLUMES: &[Agent] = &[
         }),
     },
 ];
+
+/// Whether a parameter that today's agent lacks only asks for what that does anyway.
+pub(super) fn is_needless(name: &str, value: &str) -> bool {
+    match name {
+        "activate_vgs" | "with_cmirrord" => crate::values::parse_boolean(value) == Some(false),
+        "daemon" => ["dlm_controld", "dlm_controld.pcmk"].contains(&value),
+        "stack" => value == "pcmk",
+        _ => false,
+    }
+}
 
 fn locked(exclusive: &str) -> Option<String> {
     crate::values::parse_boolean(exclusive)?.then(|| "lvmlockd".to_owned())

@@ -144,6 +144,32 @@ fn the_books_cluster_volumes_are_translated_together() {
 }
 
 #[test]
+fn a_parameter_that_todays_agent_lacks_goes_only_if_that_changes_nothing() {
+    let dlm = primitive("ocf:pacemaker:controld", &[("daemon", "dlm_controld")]).replace(" id=\"", " id=\"d");
+    for (agent, name, value, left) in [
+        ("ocf:pacemaker:o2cb", "stack", "pcmk", None),
+        ("ocf:pacemaker:o2cb", "stack", "cman", Some("`stack` has no equal")),
+        ("ocf:heartbeat:clvm", "activate_vgs", "no", None),
+        ("ocf:heartbeat:clvm", "activate_vgs", "true", Some("LVM-activate for each group")),
+        ("ocf:heartbeat:clvm", "with_cmirrord", "false", Some("LVM-activate for each group")),
+    ] {
+        let (after, notes) = translated(&resources(&(dlm.clone() + &primitive(agent, &[(name, value)]))));
+        assert!(notes[0].done && !after.contains("controld"), "{after}");
+        assert_eq!((notes[1].done, after.contains(name)), (left.is_none(), left.is_some()), "{after}");
+        assert!(left.is_none_or(|advice| notes[1].why.contains(advice)), "{notes:?}");
+    }
+}
+
+#[test]
+fn a_target_that_asks_for_iet_needs_a_decision() {
+    for (value, count) in [("iet", 1), ("tgt", 0)] {
+        let before = resources(&primitive("ocf:heartbeat:iSCSITarget", &[("implementation", value)]));
+        let (after, notes) = translated(&before);
+        assert_eq!((after, notes.iter().filter(|note| !note.done).count()), (before, count));
+    }
+}
+
+#[test]
 fn what_behaves_differently_is_left_as_it_is() {
     for (agent, words) in [
         ("ocf:lvm2:clvmd", ["ocf:heartbeat:lvmlockd today", "--lock-type dlm"]),

@@ -1,7 +1,9 @@
 //! The translation itself.
 
 use super::Note;
-use super::table::{AGENTS, Agent, CLUSTER_VOLUMES, CLVM, Change, Condition, DLM, Exchange, META, OCFS2};
+use super::table::{
+    AGENTS, Agent, CLUSTER_VOLUMES, CLVM, Change, Condition, DLM, Exchange, META, OCFS2, is_needless,
+};
 use crate::cib::Cib;
 use crate::upgrade::{DROPPED_PROPERTIES, MOVED_PROPERTIES, renamed_property};
 use crate::values::parse_boolean;
@@ -35,6 +37,12 @@ fn pairs<'a>(owner: Element<'a>, sets: &'static str) -> impl Iterator<Item = Ele
     owner.children_named(sets).filter_map(follow).flat_map(|set| set.children_named("nvpair"))
 }
 
+fn asks_for_iet(pair: Element<'_>) -> bool {
+    let agent = || pair.parent().and_then(Element::parent).and_then(agent_of);
+    (pair.attribute("name"), pair.attribute("value")) == (Some("implementation"), Some("iet"))
+        && agent().is_some_and(|agent| agent.starts_with("ocf:heartbeat:iSCSI"))
+}
+
 /// Whether a set is for all times and nodes.
 fn is_plain(set: Element<'_>) -> bool {
     set.child("rule").is_none()
@@ -48,6 +56,12 @@ fn is_shared(element: Element<'_>) -> bool {
     };
     let set = element.parent().into_iter();
     set.chain([element]).any(|part| part.attribute("id-ref").is_some() || part.id().is_some_and(refers))
+}
+
+/// Whether an exchange removes a parameter, because that changes nothing.
+fn can_go(pair: Element<'_>, exchange: &Exchange) -> bool {
+    let (name, value) = (name_of(pair).unwrap_or_default(), pair.attribute("value").unwrap_or_default());
+    exchange.strange.contains(&name) && is_needless(name, value) && !is_shared(pair)
 }
 
 impl Translator {
@@ -93,6 +107,10 @@ impl Translator {
                 },
             }
         }
+        for pair in self.find("resources", asks_for_iet) {
+            let advice = "Debian has no IET any more: install targetcli-fb for `lio-t`, or tgt for `tgt`";
+            self.note(pair, "`implementation=iet`".to_owned(), "`lio-t` or `tgt`", Err(advice));
+        }
     }
 
     /// The resources that are made from a template; of a primitive, itself.
@@ -129,6 +147,7 @@ impl Translator {
             from.into_iter().flatten().flat_map(|owner| pairs(owner, "instance_attributes")).collect();
         let strange: Vec<&str> = all
             .iter()
+            .filter(|pair| !can_go(**pair, exchange))
             .filter_map(|pair| name_of(*pair))
             .filter(|name| exchange.strange.contains(name))
             .collect();
@@ -181,6 +200,10 @@ impl Translator {
                 self.cib.document_mut().set_attribute(pair, "name", name);
                 self.cib.document_mut().set_attribute(pair, "value", &value);
             }
+            let all = pairs(self.element(node), "instance_attributes");
+            let needless: Vec<NodeId> =
+                all.filter(|pair| can_go(*pair, exchange)).map(Element::node).collect();
+            needless.into_iter().for_each(|pair| self.cib.document_mut().remove(pair));
         }
         let parts: Vec<&str> = today.split(':').collect();
         let (class, provider, kind) = match parts[..] {
@@ -362,6 +385,14 @@ fn unmet(resource: Resource<'_>, condition: Condition) -> Option<String> {
             }
             (!is_exclusive).then(|| {
                 format!("set `exclusive=true` on `{id}` if its volume group is for one host at a time, or else {shared}")
+            })
+        }
+        Condition::ActivatesNoGroups => {
+            (resource.instance_attribute("activate_vgs").and_then(parse_boolean) != Some(false)).then(|| {
+                format!(
+                    "it activates all clustered volume groups, and lvmlockd activates none: add an \
+                     ocf:heartbeat:LVM-activate for each group that has no resource, then set `activate_vgs=false` on `{id}`"
+                )
             })
         }
         Condition::NoAliasedInterface => {
