@@ -120,6 +120,9 @@ fn missing(id: &str, agent: &AgentName, installed: &[AgentName], place: &str) ->
         |near| format!("did you mean {near} instead of {}?", agent.kind),
     );
     let near = match agent.to_string().as_str() {
+        "stonith:external/sbd" | "stonith:fence_sbd" => {
+            "Hafen has no SBD. Use a management card, a PDU or a watchdog".to_owned()
+        }
         "ocf:linbit:drbd" => "it is in the package drbd-utils".to_owned(),
         "ocf:pacemaker:controld" | "ocf:ocfs2:o2cb" => "it is in the package hafen-pacemaker".to_owned(),
         name if hafen_cib::old_names::is_old(name) => {
