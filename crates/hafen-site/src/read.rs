@@ -43,6 +43,9 @@ pub(crate) fn site(text: String) -> Result<Site, Findings> {
                 false if error.message().contains("duplicate") => {
                     "Each section and each key in it may be given once"
                 }
+                false if error.message().contains("dotted key") => {
+                    "Beside KEY.HOST, write the value for the other hosts as KEY.default"
+                }
                 false => "The file is TOML: texts need quotes, as in address = \"10.0.0.{n}/24\"",
             };
             findings.error(line, "", error.message().replace('\n', ", "), fix);

@@ -60,6 +60,7 @@ pub(crate) fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut
             "Give the host an address of its own there",
         );
     }
+    refuse_mix_ups(site, facts, findings);
     for (name, number, served) in site.served() {
         let (line, disk) = (site.line("lun", name, "disk"), &served.disks[host]);
         let address = served.mirror.addresses[host];
@@ -152,6 +153,25 @@ pub(crate) fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut
         }
     }
     [work, seed]
+}
+
+/// Refuses what DRBD and the cluster provide where a host's own disk or address is meant, and the reverse.
+fn refuse_mix_ups(site: &Site, facts: &Facts, findings: &mut Findings) {
+    let (Some((san_name, san)), host) = (site.own_san(), &facts.host) else { return };
+    let planned = site.hosts.get(host).into_iter().flatten().flat_map(|(_, one)| &one.addresses);
+    let mut own: BTreeSet<_> = planned.map(|one| one.address).chain(facts.cluster.iter().copied()).collect();
+    for (name, _, served) in site.served() {
+        own.insert(served.mirror.addresses[host]);
+        if served.disks[host].strip_prefix("/dev/drbd").is_some_and(|minor| minor.parse::<u32>().is_ok()) {
+            let what = format!("{} is a device of DRBD", served.disks[host]);
+            findings.error(site.line("lun", name, "disk"), host, what, "Name a disk to put DRBD on");
+        }
+    }
+    for portal in san.portals.iter().filter(|portal| own.contains(&portal.0.ip())) {
+        let what = format!("the portal {} is the host's own address", portal.short());
+        let fix = "A portal moves between the hosts: give it an unused address";
+        findings.error(site.line("iscsi", san_name, "portals"), host, what, fix);
+    }
 }
 
 /// Refuses to overwrite a disk that holds something, unless `erase` names its LUN.

@@ -146,16 +146,20 @@ fn mistakes_of_a_san_are_named() {
         ("{n}", "9", "cannot replicate between 10.0.0.9 and 10.0.0.9"),
         ("replication = \"10.0.0.{n}\"", "", "lacks 'replication'"),
         ("number = 1\n", "number = 100\n", "a number below 100"),
+        ("disk.default", "disk", "as KEY.default"),
         ("/dev/sdc", "/srv/file", "/srv/file is not a device"),
         ("[lun.vms]", "[lun.other]\nnumber = 2\n[lun.vms]", "provide all LUNs of [iscsi.san]"),
     ] {
         has(read(&SAN.replace(old, new)).expect_err(told), told);
     }
-    let elsewhere = read(&SAN.replace("10.0.0.5", "10.9.0.5")).expect("sound");
-    has(
-        plan(&elsewhere, &with_disks(&Content::Empty)).findings,
-        "no interface is in the network of the portal 10.9.0.5",
-    );
+    for (old, new, told) in [
+        ("10.0.0.5", "10.9.0.5", "no interface is in the network of the portal 10.9.0.5"),
+        ("10.0.0.5", "10.0.0.12", "host2: the portal 10.0.0.12 is the host's own address"),
+        ("/dev/sdc", "/dev/drbd0", "host2: /dev/drbd0 is a device of DRBD"),
+    ] {
+        let site = read(&SAN.replace(old, new)).expect("sound");
+        has(plan(&site, &with_disks(&Content::Empty)).findings, told);
+    }
 }
 
 #[test]
