@@ -38,6 +38,10 @@ for unit in getty.target serial-getty@.service apt-daily.timer apt-daily-upgrade
     systemd-logind.service dev-hugepages.mount sys-kernel-debug.mount sys-kernel-tracing.mount modprobe@drm.service; do
     ln -sf /dev/null "etc/systemd/system/$unit"
 done
+mkdir -p etc/systemd/system-generators
+for generator in cryptsetup debug getty gpt-auto hibernate-resume integritysetup rc-local run system-update veritysetup; do
+    ln -s /dev/null "etc/systemd/system-generators/systemd-$generator-generator"
+done
 umount proc
 
 truncate -s 3G "$image"
