@@ -187,6 +187,12 @@ fn units(host: &Host, facts: &mut Facts) {
         facts.enabled.extend(states.contains("UnitFileState=enabled").then(|| unit.to_owned()));
         facts.active.extend(states.contains("ActiveState=active").then(|| unit.to_owned()));
     }
+    // Until its next reload, systemd shows a unit as enabled that has been disabled. `is-enabled` reads the disk.
+    let names: Vec<&str> =
+        ["is-enabled"].into_iter().chain(facts.enabled.iter().map(String::as_str)).collect();
+    let on_disk = printed("systemctl", &names).unwrap_or_default();
+    let mut states = on_disk.lines();
+    facts.enabled.retain(|_| states.next().is_some_and(|state| state.starts_with("enabled")));
 }
 
 /// Returns whether the file is new to `files`.
