@@ -154,9 +154,10 @@ fn a_parameter_that_todays_agent_lacks_goes_only_if_that_changes_nothing() {
         ("ocf:heartbeat:clvm", "with_cmirrord", "false", Some("LVM-activate for each group")),
     ] {
         let (after, notes) = translated(&resources(&(dlm.clone() + &primitive(agent, &[(name, value)]))));
-        assert!(notes[0].done && !after.contains("controld"), "{after}");
-        assert_eq!((notes[1].done, after.contains(name)), (left.is_none(), left.is_some()), "{after}");
-        assert!(left.is_none_or(|advice| notes[1].why.contains(advice)), "{notes:?}");
+        let [note, of_dlm] = &notes[..] else { panic!("{notes:?}") };
+        assert!(of_dlm.done && !after.contains("controld"), "{after}");
+        assert_eq!((note.done, after.contains(name)), (left.is_none(), left.is_some()), "{after}");
+        assert!(left.is_none_or(|advice| note.why.contains(advice)), "{notes:?}");
     }
 }
 
