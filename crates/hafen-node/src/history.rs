@@ -242,6 +242,14 @@ pub fn is_found_stopped(history: &ResourceHistory) -> bool {
     })
 }
 
+/// Whether a recurring monitor has failed, and no stop or probe has followed. Even its "not running" may leave parts of the resource behind.
+pub(crate) fn awaits_stop(history: &ResourceHistory) -> bool {
+    last_failure(history).is_some_and(|failure| {
+        let follows = |record: &OperationRecord| record.interval_ms == 0 && record.call_id > failure.call_id;
+        failure.interval_ms > 0 && !history.operations.values().any(follows)
+    })
+}
+
 /// Since when the resource runs on the host, in seconds since the Unix epoch, where an agent has said that it does and nothing is
 /// under way with it. Unlike `is_active`, this is no caution but a finding.
 #[must_use]

@@ -252,8 +252,9 @@ impl Node {
                 Standing::Connected(..) | Standing::Empty(..) => return false,
             };
             let history = last.and_then(|last| last.status.resources.get(resource));
-            let is_stopped =
-                history.is_some_and(|one| history::is_found_stopped(one) && one.pending.is_empty());
+            let awaits_stop = history.is_some_and(|one| history::awaits_stop(one));
+            let is_stopped = !awaits_stop
+                && history.is_some_and(|one| history::is_found_stopped(one) && one.pending.is_empty());
             let primitive =
                 self.replica.properties().remotes.get(*name).and_then(|remote| remote.primitive.as_ref());
             let is_its_own = |id: &String| resource.split(':').next() == Some(id);
@@ -261,13 +262,15 @@ impl Node {
             let is_container = primitive.is_some() || self.replica.last_container(name).is_some();
             match self.machine_of(name) {
                 Some(_) if is_container && history.is_none() && !primitive.is_some_and(is_its_own) => false,
-                Some(_) => {
-                    !is_stopped && self.guest_in(resource).is_none() && (is_silent || self.is_doubted(name))
+                Some(machine) => {
+                    !is_stopped
+                        && self.guest_in(resource).is_none()
+                        && (is_silent || self.is_doubted(name) || self.awaits_stop(machine))
                 }
                 None if is_silent => !is_stopped,
                 None if !self.fencing_enabled() => false,
                 // The plan has only what the connection needs.
-                None if starts(plan, name) => history.is_some_and(history::may_be_active),
+                None if starts(plan, name) => awaits_stop || history.is_some_and(history::may_be_active),
                 None => !is_stopped,
             }
         };
@@ -276,6 +279,13 @@ impl Node {
             .into_iter()
             .find(may_run)
             .map(|name| format!("{resource} may run on {name}"))
+    }
+
+    /// Whether a machine has failed on a host that is not lost, and was not stopped since.
+    fn awaits_stop(&self, machine: &str) -> bool {
+        let mut places =
+            self.replica.places().filter(|place| !matches!(place.state, HostState::Unclean { .. }));
+        places.any(|place| place.status.resources.get(machine).is_some_and(|one| history::awaits_stop(one)))
     }
 
     /// Whether a host that is no member holds the connection to a node, or is taking it over. Plans do not look at that node.

@@ -183,3 +183,22 @@ fn a_node_whose_connection_was_stopped_without_quorum_does_not_count_as_empty() 
     world.pass(5_000);
     assert_eq!(state(&mut world, cut), "unclean");
 }
+
+#[test]
+fn a_guest_whose_machine_has_failed_is_not_empty_before_the_stop_is_heard() {
+    let monitor =
+        r#"<operations><op id="machine-o" name="monitor" interval="10s"/></operations></primitive>"#;
+    let mut world = with(&GUEST.replace("</primitive>", monitor));
+    let holder = running_on(&world, "machine")[0];
+    let ran = |world: &World, task: &str, name: &str| {
+        world.ran.iter().any(|(_, one, resource)| one == task && resource.starts_with(name))
+    };
+    world.agents.takes_ms = Some(3_000);
+    world.monitor_finds(holder, "machine_monitor_10000", 7);
+    world.until("the machine's stop begins", |world| ran(world, "stop", "machine"));
+    world.kill_daemon(HostId(holder));
+    world.pass(15_000);
+    assert!(!ran(&world, "start", "vm1"), "{}", world.story());
+    world.pass(120_000);
+    assert!(ran(&world, "start", "vm1"), "{}", world.story());
+}
