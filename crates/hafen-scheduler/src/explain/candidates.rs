@@ -104,6 +104,12 @@ fn chain(cluster: &Cluster<'_>, resource: ResourceId) -> Vec<String> {
     chain.iter().rev().map(|id| base_name(&cluster.rsc(*id).id).to_owned()).collect()
 }
 
+/// Whether a resource is DRBD. What is bound to it has no disk anywhere else.
+fn is_drbd(cluster: &Cluster<'_>, id: &str) -> bool {
+    let mut family = cluster.by_id.get(id).into_iter().flat_map(|resource| cluster.family(*resource));
+    family.any(|one| cluster.rsc(one).type_ == "drbd")
+}
+
 /// What the ledger says about the parts (on a host): each constraint and each failure once.
 pub(super) fn from_ledger(
     cluster: &Cluster<'_>,
@@ -119,6 +125,7 @@ pub(super) fn from_ledger(
         let edit = match &entry.reason {
             // Without it an outdated copy would be promoted, and newer data lost.
             _ if entry.source.starts_with(DRBD_FENCE) => continue,
+            Reason::ColocatedWith { primary } if is_drbd(cluster, primary) => continue,
             Reason::Location => remove("location constraint"),
             Reason::PromotionScore if !entry.source.is_empty() => remove("location constraint"),
             Reason::ColocatedWith { .. } | Reason::Wish { .. } => remove("colocation constraint"),

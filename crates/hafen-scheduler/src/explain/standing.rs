@@ -175,9 +175,23 @@ impl Cluster<'_> {
         let role = words::role(role).to_lowercase();
         let place = match hosts.is_empty() {
             true => format!("and there is none: see `hafen explain {primary}`"),
+            false if !hosts.contains(&entry.node) && self.has_outdated_copy(primary) => {
+                format!(
+                    "which is on {} and stays there: DRBD's other copy is outdated",
+                    words::list(&Vec::from_iter(hosts))
+                )
+            }
             false => format!("which is on {}", words::list(&Vec::from_iter(hosts))),
         };
         Some(format!("colocation {} {verb} the {role} instance of {primary}, {place}", bond.id))
+    }
+
+    fn has_outdated_copy(&self, clone: &str) -> bool {
+        let section = self.document.root().child("configuration").and_then(|all| all.child("constraints"));
+        section.into_iter().flat_map(|all| all.children_named("rsc_location")).any(|one| {
+            one.attribute("rsc") == Some(clone)
+                && one.id().is_some_and(|id| id.starts_with(super::DRBD_FENCE))
+        })
     }
 
     /// What failed, as the rest of "it may not run there: ...".

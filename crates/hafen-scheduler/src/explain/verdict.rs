@@ -398,6 +398,9 @@ impl Cluster<'_> {
                         self.unavailable(node).unwrap_or_default().to_owned()
                     }
                     (Some(reason), _) => reason,
+                    (None, None) if known.task == Task::Promote => {
+                        "it is not chosen for promotion".to_owned()
+                    }
                     (None, None) => "it can run nowhere".to_owned(),
                     (None, Some(_)) => "it is not possible now".to_owned(),
                 };
