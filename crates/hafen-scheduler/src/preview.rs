@@ -121,10 +121,8 @@ impl fmt::Display for Hindrance {
 #[must_use]
 pub fn preview(before: &Cib, after: &Cib, seconds: u64) -> Preview {
     let now = Seconds::try_from(seconds).unwrap_or(Seconds::MAX);
-    let mut present = run::unpack(before, now, Options::default());
-    present.run_all();
-    let mut changed = run::unpack(after, now, Options { explain: true, ..Options::default() });
-    changed.run_all();
+    let present = run::decide(before, now, Options::default());
+    let changed = run::decide(after, now, Options { explain: true, ..Options::default() });
     let due = present.consequences();
     let mut consequences = changed.consequences();
     consequences.retain(|consequence| !due.contains(consequence));

@@ -1,10 +1,15 @@
 //! One run: every step from the CIB to the plan, in order.
 
+use std::collections::BTreeSet;
+
 use hafen_cib::Cib;
 
-use crate::build::{await_own_probes_alone, break_cycles, leave_out_what_waits_in_vain};
+use crate::build::{
+    await_own_probes_alone, break_cycles, leave_out_what_waits_in_vain, migrations_on_cycles,
+};
+use crate::date::Seconds;
 pub(crate) use crate::input::unpack;
-use crate::model::Cluster;
+use crate::model::{ActionId, Cluster, Task};
 use crate::plan::{ActionKind, Plan};
 use crate::score_rows::ScoreRow;
 
@@ -35,7 +40,7 @@ pub struct Report {
 /// Decides what the cluster does next. `now` is in seconds since 1970.
 #[must_use]
 pub fn schedule(cib: &Cib, now: u64) -> Plan {
-    let mut plan = report(cib, now, Options::default()).plan;
+    let mut plan = decide(cib, i64::try_from(now).unwrap_or(i64::MAX), Options::default()).build_plan();
     leave_out_what_waits_in_vain(&mut plan);
     await_own_probes_alone(&mut plan);
     break_cycles(&mut plan.actions, &mut plan.warnings);
@@ -44,6 +49,24 @@ pub fn schedule(cib: &Cib, now: u64) -> Plan {
         plan.actions.clear();
     }
     plan
+}
+
+/// Runs all steps as a cluster does. Pacemaker's rules can have a resource migrate although what it is ordered after restarts. That
+/// cannot be carried out, so the resource is stopped and started instead.
+pub(crate) fn decide(cib: &Cib, now: Seconds, options: Options) -> Cluster<'_> {
+    let mut restarted = BTreeSet::new();
+    loop {
+        let mut cluster = unpack(cib, now, options);
+        restarted.iter().for_each(|id: &String| cluster.forbid_migration(id));
+        cluster.run_all();
+        let count = restarted.len();
+        if cluster.has_ordered_migration() {
+            restarted.extend(migrations_on_cycles(&cluster.build_plan()));
+        }
+        if restarted.len() == count {
+            return cluster;
+        }
+    }
 }
 
 /// As [`schedule`], with what people want to know about it.
@@ -77,6 +100,17 @@ pub fn unmanaged_on(cib: &Cib, now: u64, host: &str) -> Vec<String> {
 }
 
 impl Cluster<'_> {
+    /// Whether a migration waits for another resource.
+    fn has_ordered_migration(&self) -> bool {
+        let all = (0..u32::try_from(self.actions.len()).unwrap_or(u32::MAX)).map(ActionId);
+        all.filter(|id| self.act(*id).task == Task::MigrateTo).any(|id| {
+            let mut firsts = self.before(id).iter().map(|(first, _)| self.act(*first));
+            firsts.any(|first| {
+                !first.optional && first.resource.is_some() && first.resource != self.act(id).resource
+            })
+        })
+    }
+
     pub(crate) fn run_all(&mut self) {
         self.hold_still_without_devices();
         self.add_health();

@@ -3,7 +3,25 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::probes::is_stop;
-use crate::plan::{Action, Plan};
+use crate::plan::{Action, ActionKind, Plan};
+
+/// The resources whose migration waits for a start that in turn waits for that migration.
+pub(crate) fn migrations_on_cycles(plan: &Plan) -> Vec<String> {
+    let inputs = |then: &Action| -> Vec<&Action> {
+        let all = then.inputs.iter().filter_map(|input| plan.action(*input));
+        all.filter(|first| !is_stop_after_remote_probe(then, first)).collect()
+    };
+    let is_on_cycle = |migration: &&Action| {
+        let mut open: Vec<&Action> = inputs(migration).into_iter().filter(|first| is_start(first)).collect();
+        let mut reached = BTreeSet::new();
+        while let Some(action) = open.pop() {
+            open.extend(inputs(action).into_iter().filter(|first| reached.insert(first.id)));
+        }
+        reached.contains(&migration.id)
+    };
+    let migrations = plan.actions.iter().filter(|action| action.task() == "migrate_to");
+    migrations.filter(is_on_cycle).filter_map(resource_of).map(str::to_owned).collect()
+}
 
 /// Takes away inputs that close a cycle, so that every plan can be carried out.
 pub(crate) fn break_cycles(actions: &mut [Action], warnings: &mut Vec<String>) {
@@ -54,8 +72,37 @@ fn is_stop_after_remote_probe(then: &Action, first: &Action) -> bool {
     is_stop(then) && first.router.is_some() && first.task() == "monitor"
 }
 
-/// An action on a cycle and its input there, by their places. What only waits for the cycle keeps its inputs, and a fencing is given up
-/// last.
+fn is_start(action: &Action) -> bool {
+    matches!(action.task(), "start" | "running" | "promote" | "promoted")
+}
+
+/// The resource or instance that an action is for.
+fn resource_of(action: &Action) -> Option<&str> {
+    match &action.kind {
+        ActionKind::Resource { resource, .. } => Some(resource.long_id.as_ref().unwrap_or(&resource.id)),
+        ActionKind::Pseudo { task, operation_key } => {
+            Some(operation_key.rsplit_once(&format!("_{task}_"))?.0)
+        }
+        ActionKind::Cluster { .. } | ActionKind::Fence { .. } => None,
+    }
+}
+
+/// Whether a link is within one resource, group or clone, or from a connection to its node. Such links keep a resource from
+/// running twice. The others come from constraints.
+fn is_inner(then: &Action, first: &Action) -> bool {
+    let opens = matches!(first.kind, ActionKind::Pseudo { .. })
+        && matches!(first.task(), "start" | "stop" | "promote" | "demote");
+    let closes =
+        matches!(then.task(), "running" | "stopped" | "promoted" | "demoted" | "notify" | "notified");
+    let node = then.router.as_ref().and(then.node.as_ref()).map(|node| node.uname.as_str());
+    opens
+        || closes
+        || first.operation_key().contains("pre_notify_")
+        || resource_of(first).is_some_and(|id| [resource_of(then), node].contains(&Some(id)))
+}
+
+/// An action on a cycle and its input there, by their places. What only waits for the cycle keeps its inputs. A stop rather goes
+/// ahead than a start, and a fencing is given up last.
 fn weakest_link(actions: &[Action], done: &BTreeSet<u32>) -> Option<(usize, usize)> {
     let stuck = actions.iter().enumerate().filter(|(_, action)| !done.contains(&action.id));
     let stuck: BTreeMap<u32, usize> = stuck.map(|(at, action)| (action.id, at)).collect();
@@ -64,11 +111,15 @@ fn weakest_link(actions: &[Action], done: &BTreeSet<u32>) -> Option<(usize, usiz
     let on_cycle = std::iter::successors(stuck.values().next().copied(), |at| input_of(*at))
         .find(|at| !seen.insert(*at))?;
     let cycle = std::iter::successors(Some(on_cycle), |at| input_of(*at).filter(|next| *next != on_cycle));
-    cycle.filter_map(|then| Some((then, input_of(then)?))).min_by_key(|&(then, first)| {
+    cycle.filter_map(|then| Some((then, input_of(then)?))).min_by_key(|&(at, input)| {
+        let (then, first) = (&actions[at], &actions[input]);
         (
-            !is_stop_after_remote_probe(&actions[then], &actions[first]),
-            actions[first].task() == "stonith",
-            then,
+            !is_stop_after_remote_probe(then, first),
+            first.task() == "stonith",
+            is_inner(then, first),
+            !((is_stop(then) || then.task() == "migrate_to") && is_start(first)),
+            is_start(then) && !is_start(first),
+            at,
         )
     })
 }

@@ -6,7 +6,7 @@ mod probes;
 mod seen;
 mod select;
 
-pub(crate) use cycles::{break_cycles, leave_out_what_waits_in_vain};
+pub(crate) use cycles::{break_cycles, leave_out_what_waits_in_vain, migrations_on_cycles};
 pub(crate) use probes::await_own_probes_alone;
 pub(crate) use seen::Seen;
 

@@ -130,6 +130,13 @@ impl Cluster<'_> {
         self.rsc_mut(resource).known_on.remove(&node);
     }
 
+    /// If the resource moves, it is stopped and started.
+    pub(crate) fn forbid_migration(&mut self, id: &str) {
+        if let Some(resource) = self.by_id.get(id).copied() {
+            self.rsc_mut(resource).allow_migrate = false;
+        }
+    }
+
     /// A half-finished migration does not go on.
     pub(crate) fn abandon_migration(&mut self, resource: ResourceId) {
         let known = self.rsc_mut(resource);
