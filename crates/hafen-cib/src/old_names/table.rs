@@ -32,7 +32,7 @@ pub(super) enum Condition {
     None,
     RecurringMonitor,
     NotifiedClone,
-    /// Its volume group is active on one host: it is `exclusive`, and in no clone.
+    /// Its volume group is active on one host: it is `exclusive` by a lock, and in no clone.
     OnOneHost,
     /// `activate_vgs` is off. It is on by default.
     ActivatesNoGroups,
@@ -102,7 +102,8 @@ const USER_STACK: Change = Change::Exchange(Exchange {
 
 const LVMLOCKD: Exchange = exchange(
     "LVM has no clvmd any more. Set `use_lvmlockd = 1` in lvm.conf, and convert each volume group once: \
-     vgchange --lock-type none --lock-opt force VG, then vgchange --lock-type dlm VG",
+     vgchange --lock-type none --lock-opt force VG, then vgchange --lock-type dlm VG. \
+     lvmlockd activates no volume group, so each needs a resource",
 );
 
 /// Where a configuration has the DLM with cLVM or OCFS2, these are exchanged together.
@@ -136,7 +137,7 @@ pub(super) const CLUSTER_VOLUMES: &[Agent] = &[
                 Renamed { old: "exclusive", today: "vg_access_mode", value: locked },
             ],
             needed: &["volgrpname"],
-            strange: &["tag"],
+            strange: &[],
             condition: Condition::OnOneHost,
             why: "lvmlockd keeps the volume group on one host, as cLVM did",
         }),
@@ -223,6 +224,12 @@ pub(super) const AGENTS: &[Agent] = &[
     // Another controld beside the one that there is would be a second lock manager.
     Agent { old: "ocf:ocfs2:o2cb", today: "ocf:pacemaker:controld", change: O2CB },
     Agent { old: "ocf:pacemaker:o2cb", today: "ocf:pacemaker:controld", change: O2CB },
+    by_hand(
+        "lsb:o2cb",
+        "ocf:hafen:o2cb",
+        "the init script starts a cluster of OCFS2's own, with its own fencing: clone ocf:hafen:dlm and ocf:hafen:o2cb \
+         instead, then run `tunefs.ocfs2 --update-cluster-stack` on each file system",
+    ),
     // What keeps two hosts from the same volume is the administrator's choice there.
     by_hand(
         "ocf:heartbeat:LVM",

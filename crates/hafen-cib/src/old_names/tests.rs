@@ -4,9 +4,10 @@ use super::*;
 use crate::schema::{validate, validate_and_upgrade};
 
 fn cib(configuration: &str) -> Cib {
+    let constraints = if configuration.contains("<constraints>") { "" } else { "<constraints/>" };
     let source = format!(
         "<cib validate-with=\"pacemaker-3.0\" admin_epoch=\"0\" epoch=\"1\" num_updates=\"0\"><configuration>\
-         <crm_config/><nodes/>{configuration}<constraints/></configuration><status/></cib>"
+         <crm_config/><nodes/>{configuration}{constraints}</configuration><status/></cib>"
     );
     Cib::parse(&source).expect("a CIB")
 }
@@ -122,6 +123,7 @@ fn the_books_cluster_volumes_are_translated_together() {
         });
         resources(&numbered.collect::<String>())
             .replace(r#"<instance_attributes id="n0i"></instance_attributes>"#, "")
+            + r#"<constraints><rsc_order id="o" first="n1a" then="n2a"/></constraints>"#
     };
     let old = ["ocf:pacemaker:controld", "ocf:lvm2:clvmd", "ocf:heartbeat:LVM"];
     let today = ["ocf:hafen:dlm", "ocf:hafen:lvmlockd", "ocf:heartbeat:LVM-activate"];
@@ -162,6 +164,25 @@ fn a_parameter_that_todays_agent_lacks_goes_only_if_that_changes_nothing() {
 }
 
 #[test]
+fn a_volume_group_without_a_constraint_to_clvm_is_not_put_under_lvmlockd() {
+    let locks = primitive("ocf:hafen:lvmlockd", &[]).replace(" id=\"", " id=\"l");
+    for (more, advice) in
+        [(("partial_activation", "no"), "after the clone of cLVM"), (("tag", "ha"), "=tagging")]
+    {
+        let group = primitive("ocf:heartbeat:LVM", &[("volgrpname", "vg"), ("exclusive", "yes"), more]);
+        let (after, notes) = translated(&resources(&(locks.clone() + &group)));
+        assert!(!after.contains("LVM-activate") && notes[0].why.contains(advice), "{notes:?}");
+    }
+}
+
+#[test]
+fn a_second_run_translates_the_dlm_that_the_first_has_left() {
+    let dlm = primitive("ocf:pacemaker:controld", &[]).replace(" id=\"", " id=\"d");
+    let (after, _) = translated(&resources(&(dlm + &primitive("ocf:hafen:o2cb", &[]))));
+    assert!(!after.contains("controld"), "{after}");
+}
+
+#[test]
 fn a_target_that_asks_for_iet_needs_a_decision() {
     for (value, count) in [("iet", 1), ("tgt", 0)] {
         let before = resources(&primitive("ocf:heartbeat:iSCSITarget", &[("implementation", value)]));
@@ -183,6 +204,7 @@ fn what_behaves_differently_is_left_as_it_is() {
         ("lsb:iscsitarget", ["ocf:heartbeat:iSCSITarget", "iSCSILogicalUnit"]),
         ("lsb:iscsi-target", ["ocf:heartbeat:iSCSITarget", "iSCSILogicalUnit"]),
         ("lsb:clvmd", ["ocf:heartbeat:lvmlockd today", "use_lvmlockd"]),
+        ("lsb:o2cb", ["ocf:hafen:o2cb today", "--update-cluster-stack"]),
         ("lsb:open-iscsi", ["ocf:heartbeat:iscsi", "`portal`"]),
     ] {
         expect(&primitive(agent, &[("daemon_timeout", "30")]), None, &words);

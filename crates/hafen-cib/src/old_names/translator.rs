@@ -88,7 +88,7 @@ impl Translator {
             !self.find("resources", is_one).is_empty()
         };
         let has_locks = has(&[DLM, "ocf:hafen:dlm"]) && has(&CLVM) || has(&["ocf:hafen:lvmlockd"]);
-        let has_ocfs2 = has(&[DLM, "ocf:hafen:dlm"]) && has(&OCFS2);
+        let has_ocfs2 = has(&[DLM, "ocf:hafen:dlm"]) && (has(&OCFS2) || has(&["ocf:hafen:o2cb"]));
         let fits = |one: &&Agent| has_locks || has_ocfs2 && (one.old == DLM || OCFS2.contains(&one.old));
         let entry = |element: Element<'_>| {
             entry(CLUSTER_VOLUMES, element).filter(fits).or_else(|| entry(AGENTS, element))
@@ -352,6 +352,22 @@ fn is_old_option(pair: Element<'_>, sets: &str) -> bool {
     is_one && name_of(pair).is_some_and(|name| META.iter().any(|(old, _)| *old == name))
 }
 
+/// Whether an order or a colocation names a resource, or its group, together with the lock manager of LVM.
+fn follows_locks(resource: Element<'_>) -> bool {
+    let names = |constraint: Element<'_>, resource: Element<'_>| {
+        std::iter::successors(Some(resource), |one| one.parent()).filter_map(Element::id).any(|id| {
+            ["first", "then", "rsc", "with-rsc"].iter().any(|end| constraint.attribute(end) == Some(id))
+                || constraint.descendants().any(|member| member.id() == Some(id))
+        })
+    };
+    let all = || resource.document().root().child("configuration").into_iter().flat_map(Element::descendants);
+    let is_locks = |one: &Element<'_>| {
+        agent_of(*one).is_some_and(|agent| CLVM.contains(&&*agent) || agent.ends_with(":lvmlockd"))
+    };
+    let mut constraints = all().filter(|one| matches!(one.name(), "rsc_order" | "rsc_colocation"));
+    constraints.any(|one| names(one, resource) && all().filter(is_locks).any(|locks| names(one, locks)))
+}
+
 /// What must be done before a condition holds.
 fn unmet(resource: Resource<'_>, condition: Condition) -> Option<String> {
     let id = resource.id();
@@ -382,6 +398,15 @@ fn unmet(resource: Resource<'_>, condition: Condition) -> Option<String> {
             let shared = "use ocf:heartbeat:LVM-activate with `vgname`, `vg_access_mode=lvmlockd` and `activation_mode=shared`";
             if around.any(|resource| resource.kind() == ResourceKind::Clone) {
                 return Some(format!("in a clone, its volume group is active on several hosts: {shared}"));
+            }
+            if resource.instance_attribute("tag").is_some() {
+                return Some("use ocf:heartbeat:LVM-activate with `vgname`, `vg_access_mode=tagging` and its `tag`".to_owned());
+            }
+            if is_exclusive && !follows_locks(resource.element()) {
+                return Some(format!(
+                    "order `{id}` after the clone of cLVM or lvmlockd if its volume group is clustered, or else use \
+                     ocf:heartbeat:LVM-activate with `vgname` and `vg_access_mode=system_id`"
+                ));
             }
             (!is_exclusive).then(|| {
                 format!("set `exclusive=true` on `{id}` if its volume group is for one host at a time, or else {shared}")
