@@ -42,10 +42,12 @@ pub(super) fn mirror(section: &mut Section<'_>, numbers: &BTreeMap<String, u64>,
         let pattern = section.text("replication")?;
         let address =
             numbered(&pattern, number).and_then(|text| text.split('/').next()?.parse::<IpAddr>().ok());
+        let address =
+            address.filter(|one| !(one.is_loopback() || one.is_multicast() || one.is_unspecified()));
         if address.is_none() {
             section.wrong(
                 "replication",
-                format!("'{pattern}' is not an address"),
+                format!("'{pattern}' is not an address that the other host can reach"),
                 "Write it like \"10.0.1.{n}\"",
             );
         }
@@ -87,7 +89,9 @@ pub(super) fn served(
             "Use letters, digits, - and _",
         );
     }
-    if number.is_none_or(|number| number >= FIRST_VOLUME_MINOR.into()) {
+    if number.is_none() && section.table.contains_key("wwid") {
+        section.wrong("wwid", "a replicated LUN is found by its number", "Remove this line");
+    } else if number.is_none_or(|number| number >= FIRST_VOLUME_MINOR.into()) {
         section.wrong(
             "number",
             format!("a replicated LUN needs a number below {FIRST_VOLUME_MINOR}"),
@@ -136,7 +140,11 @@ pub(super) fn complete(site: &mut Site, findings: &mut Findings) {
                 site.line("lun", lun, ""),
                 "",
                 what,
-                "Add 'disk' to this LUN, or give it another 'iscsi'",
+                if one.served.is_some() {
+                    "Give all LUNs with a 'disk' the same 'iscsi'"
+                } else {
+                    "Add 'disk' to this LUN, or give it another 'iscsi'"
+                },
             );
         }
     }
