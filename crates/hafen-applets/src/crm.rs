@@ -28,6 +28,7 @@ mod script;
 mod shell;
 mod statements;
 mod switching;
+mod tags;
 mod terminal;
 mod topics;
 mod trace;

@@ -250,3 +250,31 @@ fn hafen_s_own_agents_are_held_against_their_metadata() {
         assert!(said.status == 1 && said.err.contains(why), "{words}: {said:?}");
     }
 }
+
+#[test]
+fn a_tag_stands_for_its_resources() {
+    let cluster = cluster("primitive web D\nprimitive db D\nprimitive mail D\ntag shop web db");
+    cluster.done("resource stop shop web");
+    assert_eq!(cluster.shown().matches("target-role=Stopped").count(), 2, "{}", cluster.shown());
+    assert!(!cluster.done("configure show mail").contains("Stopped"));
+    let said = cluster.crm("resource status shop");
+    let text = said.out + &said.err;
+    assert!(text.contains("web") && text.contains("db") && !text.contains("mail"), "{text}");
+    let said = cluster.crm("resource promote shop");
+    assert!(said.status == 1 && said.err.contains("web cannot be promoted"), "{said:?}");
+    cluster.done("resource start shop");
+    assert!(!cluster.shown().contains("Stopped"), "{}", cluster.shown());
+}
+
+#[test]
+fn a_guest_that_is_left_with_the_default_timeout_is_warned_about() {
+    let said = |before: &str, more: &str| {
+        cluster(before)
+            .crm(&format!("configure primitive vm ocf:hafen:xen params xmfile=/etc/xen/vm{more}"))
+            .err
+    };
+    assert!(said("", "").contains("stop has the default timeout of 20s"));
+    let migrating = said("", " meta allow-migrate=true op stop timeout=10min");
+    assert!(migrating.contains("`op migrate_to timeout=") && !migrating.contains("op stop"), "{migrating}");
+    assert_eq!(said("op_defaults timeout=10min", ""), "");
+}

@@ -167,6 +167,11 @@ impl Unit {
     }
 
     #[zbus(property)]
+    fn load_state(&self) -> &str {
+        if self.name == "wep.service" { "not-found" } else { "loaded" }
+    }
+
+    #[zbus(property)]
     fn description(&self) -> String {
         format!("What {} is <for>", self.name)
     }
@@ -388,4 +393,35 @@ async fn units_are_listed_as_agents() {
     // Without a bus there are none, and nobody waits.
     let paths = AgentPaths { hafen: env!("CARGO_BIN_EXE_hafen").into(), ..AgentPaths::default() };
     assert!(paths.list(AgentClass::Systemd).is_ok());
+}
+
+/// Whether `crm` commits a resource of that unit, and what it says about it.
+async fn configure(bus: &Bus, unit: &str) -> (bool, String) {
+    let file = bus.folder.path().join("cib.xml");
+    let hafen = || tokio::process::Command::new(env!("CARGO_BIN_EXE_hafen"));
+    let empty = hafen().args(["cibadmin", "--empty"]).output().await.expect("it runs");
+    std::fs::write(&file, empty.stdout).expect("written");
+    let output = hafen()
+        .args(["crm", "configure", "primitive", "r", &format!("systemd:{unit}")])
+        .envs(bus.agents().environment)
+        .env("CIB_file", file)
+        .env("XDG_CONFIG_HOME", bus.folder.path())
+        .output()
+        .await
+        .expect("it runs");
+    (output.status.success(), String::from_utf8_lossy(&output.stderr).into_owned())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn crm_refuses_only_a_unit_that_systemd_does_not_find() {
+    let bus = Bus::start();
+    let (committed, said) = configure(&bus, "web").await;
+    assert!(committed && said.contains("warning: r: cannot ask systemd for the unit web"), "{said}");
+    let (_connection, _shared) = systemd(&bus).await;
+    for unit in ["web", "web.service", "postgresql@15-main", "nfs-client.target", "srv-vm.mount"] {
+        let (committed, said) = configure(&bus, unit).await;
+        assert!(committed && !said.contains("systemd"), "{unit}: {said}");
+    }
+    let (committed, said) = configure(&bus, "wep").await;
+    assert!(!committed && said.contains("systemd has no unit of that name"), "{said}");
 }

@@ -1,6 +1,7 @@
 //! What is wrong with a change before it counts. What was wrong before, and is not touched, is in nobody's way.
 
 mod agents;
+mod constraints;
 pub(super) mod machines;
 
 use std::collections::BTreeSet;
@@ -31,6 +32,7 @@ impl Findings {
         found.warnings.extend(new.map(|finding| format!("warning: {}", text(&finding))));
         found.meta_attributes(before, after);
         found.misspelt_operations(before, after);
+        found.warnings.extend(constraints::warnings(before, after));
         found.warnings.extend(machines::harm(before, after).iter().map(|harm| format!("warning: {harm}")));
         found
     }

@@ -8,6 +8,7 @@ use hafen_operations::{Forget, ResourceValue, Restart, Scope, ValueOf};
 use hafen_protocol::client::FailuresOf;
 
 use super::shell::{Outcome, Shell, told};
+use super::tags;
 use crate::crm_attribute::{self, Deed, Wanted as Attribute};
 use crate::crm_failcount;
 use crate::crm_resource::actions::{self, WAIT_MAXIMUM};
@@ -18,6 +19,12 @@ use crate::source::Source;
 /// Does something about a resource, or about all, as `crm_resource` does it.
 fn crm_resource(resource: Option<&str>, act: impl FnOnce(&mut Source) -> Result<Printed, Failed>) -> Outcome {
     told(crm_resource::perform(resource, act))
+}
+
+/// Acts on a resource, or on each one of a tag. If the cluster cannot be read, `act` reports that.
+fn each(id: &str, mut act: impl FnMut(&str) -> Outcome) -> Outcome {
+    let Some(cib) = Source::open().ok().and_then(|mut source| source.cib(false).ok()) else { return act(id) };
+    tags::resources(&cib, id).into_iter().try_for_each(act)
 }
 
 /// The words as texts.
@@ -32,7 +39,7 @@ pub(super) fn status(_shell: &mut Shell, words: &[String]) -> Outcome {
             Ok(queries::resources(&wanted, &cib))
         });
     }
-    words.iter().try_for_each(|id| located(id))
+    words.iter().try_for_each(|id| each(id, located))
 }
 
 fn located(id: &str) -> Outcome {
@@ -49,11 +56,14 @@ fn restarted(resource: &str, host: Option<&str>) -> Outcome {
 
 pub(super) fn restart(shell: &mut Shell, words: &[String]) -> Outcome {
     match texts(words).as_slice() {
-        [id] => restarted(id, None),
-        [id, host] if shell.read(false)?.configured_node(host).is_some() => restarted(id, Some(host)),
+        [id] => each(id, |id| restarted(id, None)),
+        [id, host] if shell.read(false)?.configured_node(host).is_some() => {
+            each(id, |id| restarted(id, Some(host)))
+        }
         [] => shell.fail("`restart` needs the id of a resource"),
         ids => {
             let cib = shell.read(false)?;
+            let ids = tags::expand(&cib, ids.iter().copied());
             // Nothing is interrupted for a list with a wrong word in it.
             if let Some(unknown) = ids.iter().find(|id| cib.resource(id).is_none()) {
                 let text = format!("there is no resource or host {unknown}: nothing was restarted");
@@ -77,7 +87,7 @@ pub(super) fn locate(shell: &mut Shell, words: &[String]) -> Outcome {
     if words.is_empty() {
         return shell.fail("`locate` needs the id of a resource");
     }
-    words.iter().try_for_each(|id| located(id))
+    words.iter().try_for_each(|id| each(id, located))
 }
 
 pub(super) fn constraints(shell: &mut Shell, words: &[String]) -> Outcome {
@@ -97,8 +107,8 @@ fn forget(resource: Option<&str>, host: Option<&str>, failures: Option<FailuresO
 fn forget_named(shell: &Shell, words: &[String], failures: Option<FailuresOf>) -> Outcome {
     match texts(words).as_slice() {
         [] => forget(None, None, failures),
-        [id] => forget(Some(id), None, failures),
-        [id, host] => forget(Some(id), Some(host), failures),
+        [id] => each(id, |id| forget(Some(id), None, failures.clone())),
+        [id, host] => each(id, |id| forget(Some(id), Some(host), failures.clone())),
         _ => shell.fail("it takes a resource and a host"),
     }
 }

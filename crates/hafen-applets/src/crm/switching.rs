@@ -6,6 +6,7 @@ use hafen_cib::views::NO_RULES;
 use hafen_operations::Switch;
 
 use super::shell::{Outcome, Shell};
+use super::tags;
 use crate::guard;
 
 pub(super) fn start(shell: &mut Shell, words: &[String]) -> Outcome {
@@ -60,7 +61,8 @@ fn switch_role(shell: &Shell, words: &[String], switched: Switch) -> Outcome {
             .any(|one| one.name() == "bundle" && one.children().any(counts));
         Some(told.unwrap_or(false) || is_old(element) || within || in_bundle)
     };
-    if let Some(other) = words.iter().find(|id| is_promotable(id) == Some(false)) {
+    let ids = tags::expand(&cib, words.iter().map(String::as_str));
+    if let Some(other) = ids.iter().find(|id| is_promotable(id) == Some(false)) {
         let text = format!("{other} cannot be promoted: it is no clone with `meta promotable=true`");
         return shell.fail(&text);
     }
@@ -74,7 +76,7 @@ fn switch(shell: &Shell, words: &[String], switched: Switch) -> Outcome {
     }
     let cib = shell.read(false)?;
     // An instance of a clone is switched with the others.
-    let ids: Vec<&str> = words.iter().map(|id| id.split(':').next().unwrap_or(id)).collect();
+    let ids = tags::expand(&cib, words.iter().map(|id| id.split(':').next().unwrap_or(id)));
     if let Some(unknown) = ids.iter().find(|id| cib.resource(id).is_none()) {
         return shell.fail(&format!("there is no resource {unknown}: nothing was changed"));
     }

@@ -53,6 +53,8 @@ trait Unit {
     #[zbus(property)]
     fn active_state(&self) -> zbus::Result<String>;
     #[zbus(property)]
+    fn load_state(&self) -> zbus::Result<String>;
+    #[zbus(property)]
     fn description(&self) -> zbus::Result<String>;
 }
 
@@ -214,6 +216,15 @@ impl Systemd {
     async fn describe(&self, name: &str, unit: &str) -> zbus::Result<Answer> {
         let description = self.unit(unit).await?.description().await?;
         Ok(Ok(metadata(name, &description)))
+    }
+
+    /// Whether systemd finds a unit of that name.
+    pub(super) async fn has(&self, name: &str) -> zbus::Result<bool> {
+        match self.unit(&full_name(name)).await {
+            Ok(unit) => Ok(unit.load_state().await? != "not-found"),
+            Err(error) if is_any(&error, &UNKNOWN) => Ok(false),
+            Err(error) => Err(error),
+        }
     }
 
     async fn unit(&self, unit: &str) -> zbus::Result<UnitProxy<'static>> {

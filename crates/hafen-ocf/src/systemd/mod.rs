@@ -19,7 +19,7 @@ const FOLDER_VARIABLE: &str = "HAFEN_SYSTEMD_FOLDER";
 /// The folder of units of this boot (`systemd.unit(5)`).
 const FOLDER: &str = "/run/systemd/system";
 /// How long systemd may take to say which units there are.
-const LIST_TIMEOUT: Duration = Duration::from_secs(10);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What an action prints, or why it failed.
 type Answer = Result<String, AgentError>;
@@ -37,19 +37,36 @@ pub fn main(action: &str) -> i32 {
     }
 }
 
+/// Whether systemd runs on this host, as `sd_booted(3)` tells.
+#[must_use]
+pub fn runs() -> bool {
+    folder().is_dir()
+}
+
+/// Whether this host has the unit. The list of units cannot tell: it lacks instances of templates, and is slow to make.
+///
+/// # Errors
+///
+/// systemd runs, but does not answer.
+pub fn has_unit(name: &str) -> io::Result<bool> {
+    Ok(runs() && query(async |systemd| systemd.has(name).await)?)
+}
+
+fn folder() -> PathBuf {
+    std::env::var_os(FOLDER_VARIABLE).map_or_else(|| FOLDER.into(), PathBuf::from)
+}
+
 fn act(action: &str) -> Answer {
     let name = std::env::var(UNIT_VARIABLE);
     let name = name.map_err(|_| {
         AgentError::new(OcfCode::Arguments, format!("{UNIT_VARIABLE} names no unit of systemd"))
     })?;
-    let folder = std::env::var_os(FOLDER_VARIABLE).map_or_else(|| FOLDER.into(), PathBuf::from);
-    // As sd_booted(3) tells.
-    if !folder.is_dir() {
+    if !runs() {
         return without_systemd(action, &name);
     }
     let done = waited(async {
         let systemd =
-            Systemd::connect(folder).await.map_err(|error| AgentError::generic(error.to_string()))?;
+            Systemd::connect(folder()).await.map_err(|error| AgentError::generic(error.to_string()))?;
         systemd.act(action, &name).await
     });
     done.unwrap_or_else(|error| Err(AgentError::generic(error.to_string())))
@@ -66,12 +83,13 @@ fn without_systemd(action: &str, name: &str) -> Answer {
 
 /// One name a line; nothing where no systemd answers.
 fn list() -> String {
-    let listed = waited(async {
-        let names = async { Systemd::connect(FOLDER.into()).await?.list().await };
-        tokio::time::timeout(LIST_TIMEOUT, names).await
-    });
-    let names = listed.ok().and_then(Result::ok).and_then(Result::ok).unwrap_or_default();
+    let names = query(Systemd::list).unwrap_or_default();
     names.iter().map(|name| format!("{name}\n")).collect()
+}
+
+fn query<T>(question: impl AsyncFnOnce(&Systemd) -> zbus::Result<T>) -> io::Result<T> {
+    let answer = async { question(&Systemd::connect(folder()).await?).await };
+    waited(async { tokio::time::timeout(QUERY_TIMEOUT, answer).await })??.map_err(io::Error::other)
 }
 
 fn waited<T>(work: impl Future<Output = T>) -> io::Result<T> {

@@ -8,6 +8,7 @@ use hafen_cib::metadata::{AgentMetadata, Parameter};
 use hafen_cib::options::fencing_parameter;
 use hafen_cib::values::parse_duration_ms;
 use hafen_cib::{Cib, Element};
+use hafen_ocf::systemd;
 
 use super::Findings;
 use crate::crm::ra_info::time;
@@ -74,15 +75,13 @@ fn said(id: &str, agent: &AgentName, found: &mut Findings) -> Option<AgentMetada
             own_agents::metadata(agent).map_err(|why| found.errors.push(format!("error: {id}: {why}")));
         return AgentMetadata::parse(&text.ok()?).ok();
     }
+    if agent.class == AgentClass::Systemd {
+        check_unit(id, agent, found);
+        return None;
+    }
     let installed = all(agent.class);
     // Who edits a file far from the cluster has no agents at all.
     if installed.is_empty() && all(AgentClass::Ocf).is_empty() {
-        return None;
-    }
-    if agent.class == AgentClass::Systemd {
-        if !installed.contains(agent) {
-            found.errors.push(missing(id, agent, &installed, "systemd has no unit of that name"));
-        }
         return None;
     }
     match AgentPaths::default().find(agent) {
@@ -106,6 +105,20 @@ fn said(id: &str, agent: &AgentName, found: &mut Findings) -> Option<AgentMetada
     parsed.map_err(|error| found.warnings.push(format!("warning: {id}: {error}"))).ok()
 }
 
+fn check_unit(id: &str, agent: &AgentName, found: &mut Findings) {
+    match systemd::has_unit(&agent.kind) {
+        Ok(true) => {}
+        // A machine without any agents is no host of the cluster.
+        Ok(false) if !systemd::runs() && all(AgentClass::Ocf).is_empty() => {}
+        Ok(false) => {
+            found.errors.push(missing(id, agent, &all(agent.class), "systemd has no unit of that name"))
+        }
+        Err(error) => found
+            .warnings
+            .push(format!("warning: {id}: cannot ask systemd for the unit {}: {error}", agent.kind)),
+    }
+}
+
 fn missing(id: &str, agent: &AgentName, installed: &[AgentName], place: &str) -> String {
     let names: Vec<String> = installed.iter().map(ToString::to_string).collect();
     let near = hafen_crm::nearest(&agent.to_string(), names.iter().map(String::as_str));
@@ -123,7 +136,7 @@ fn missing(id: &str, agent: &AgentName, installed: &[AgentName], place: &str) ->
         "stonith:external/sbd" | "stonith:fence_sbd" => {
             "Hafen has no SBD. Use a management card, a PDU or a watchdog".to_owned()
         }
-        "ocf:linbit:drbd" => "it is in the package drbd-utils".to_owned(),
+        "ocf:linbit:drbd" | "heartbeat:drbddisk" => "it is in the package drbd-utils".to_owned(),
         "ocf:pacemaker:controld" | "ocf:ocfs2:o2cb" => "it is in the package hafen-pacemaker".to_owned(),
         name if hafen_cib::old_names::is_old(name) => {
             "it is an old agent: once it is committed, `hafen config translate` says what replaces it"
@@ -151,6 +164,7 @@ impl Resource<'_> {
         let mut found = Findings::default();
         self.parameters(&mut found);
         self.operations(&mut found);
+        self.default_timeouts(&mut found);
         self.unique(&mut found);
         found
     }
@@ -241,6 +255,27 @@ impl Resource<'_> {
                 found.warnings.push(format!(
                     "warning: {id}: {name} has a timeout of {text}; the agent advises {}",
                     time(advised)
+                ));
+            }
+        }
+    }
+
+    /// A guest needs longer than the default timeout to shut down or migrate.
+    fn default_timeouts(&self, found: &mut Findings) {
+        let id = self.id;
+        let Some((vm, resource)) = hafen_vm::virtual_machine(self.cib, id).zip(self.cib.resource(id)) else {
+            return;
+        };
+        for name in ["stop"].into_iter().chain(vm.allow_migrate.then_some("migrate_to")) {
+            let action = self.metadata.actions.iter().find(|action| action.name == name);
+            let given = resource.operation_timeout_ms(name, 0);
+            if let Some(advised) = action.and_then(|action| action.timeout_ms)
+                && given < advised
+                && resource.operation(name, 0).is_none()
+            {
+                let (given, advised) = (time(given), time(advised));
+                found.warnings.push(format!(
+                    "warning: {id}: {name} has the default timeout of {given}; the agent advises `op {name} timeout={advised}`"
                 ));
             }
         }

@@ -1,15 +1,27 @@
 //! Changes that a cluster takes, and that harm virtual machines.
 
+use std::collections::BTreeMap;
+
 use hafen_cib::{Cib, Element};
 use hafen_vm::{DEFINITION, Guest, virtual_machine, virtual_machines};
 
 /// What is wrong with a configuration's machines and sizes.
 fn faults(cib: &Cib) -> Vec<String> {
     let mut all = Vec::new();
+    let mut owners = BTreeMap::new();
     for id in virtual_machines(cib).into_iter().map(|vm| vm.id) {
         let mut holders = std::iter::successors(cib.document().by_id(&id), |one| one.parent());
         if holders.any(|one| matches!(one.name(), "clone" | "master")) {
             all.push(format!("{id}: in a clone, this machine runs on several hosts at once, which destroys a disk that they share"));
+        }
+        let marks = ["name", "xmfile", "config"]
+            .into_iter()
+            .filter_map(|name| cib.resource(&id)?.instance_attribute(name));
+        let others = marks.filter_map(|mark| owners.insert(mark, id.clone()));
+        if let Some(other) = others.filter(|other| *other != id).min() {
+            all.push(format!(
+                "{id}: {other} has the same name or file, so this machine can run twice. To change its agent, use `hafen vm adopt`"
+            ));
         }
         if Guest::stored(cib, &id).is_some_and(|guest| guest.is_err()) {
             all.push(format!("{id}: `definition` cannot be read. `hafen vm edit {id}` changes it"));
@@ -82,6 +94,7 @@ mod tests {
         assert_eq!([harm_of(vm), harm_of("")], ["", ""]);
         for (text, said) in [
             (format!("{vm}\ngroup g vm\nclone c g"), "several hosts at once"),
+            (format!("{vm}\nprimitive old ocf:heartbeat:Xen params name=vm"), "can run twice"),
             (vm.replace(" meta definition=x", ""), "cannot start again"),
             (vm.replace("primitive vm", "primitive www"), "before it gets another name"),
             (format!("{vm} utilization hv_memory=1G"), "must be a whole number"),
