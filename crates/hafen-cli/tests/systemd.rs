@@ -401,6 +401,8 @@ async fn configure(bus: &Bus, unit: &str) -> (bool, String) {
     let hafen = || tokio::process::Command::new(env!("CARGO_BIN_EXE_hafen"));
     let empty = hafen().args(["cibadmin", "--empty"]).output().await.expect("it runs");
     std::fs::write(&file, empty.stdout).expect("written");
+    let unfenced = ["crm_attribute", "-n", "stonith-enabled", "-v", "false"];
+    assert!(hafen().args(unfenced).env("CIB_file", &file).output().await.expect("it runs").status.success());
     let output = hafen()
         .args(["crm", "configure", "primitive", "r", &format!("systemd:{unit}")])
         .envs(bus.agents().environment)

@@ -96,6 +96,7 @@ fn tie<'a>(cib: &'a Cib, constraint: Element<'a>, ends: [&str; 2], how: &str) ->
             let of_template = |one: &Resource<'_>| one.element().attribute("template") == Some(id);
             let named = cib
                 .resource(id)
+                .filter(|one| one.element().name() != "template")
                 .map_or_else(|| cib.primitives().filter(of_template).collect(), |one| vec![one]);
             all.extend(named.into_iter().map(|one| (top(one), promoted)));
         }
