@@ -10,7 +10,7 @@ use std::process::Command;
 use common::sources;
 
 /// A crate may depend only on crates before it.
-const ORDER: [&str; 24] = [
+const ORDER: [&str; 25] = [
     "hafen-cib",
     "hafen-scheduler",
     "hafen-reports",
@@ -32,6 +32,7 @@ const ORDER: [&str; 24] = [
     "hafen-lab",
     "hafen-screen",
     "hafen-ocf",
+    "hafen-validation",
     "hafen-applets",
     "hafen-console",
     "hafen-cli",

@@ -1,6 +1,5 @@
 //! `crm`: the shell. Levels of commands, one line each; the same typed, from a file, and as words of the command line.
 
-mod catalogue;
 mod cib;
 mod cibstatus;
 mod cluster;
@@ -8,8 +7,6 @@ mod commit;
 mod completing;
 mod completion;
 mod configure;
-pub mod editors;
-mod findings;
 mod graph;
 mod help;
 mod history;
@@ -28,7 +25,6 @@ mod script;
 mod shell;
 mod statements;
 mod switching;
-mod tags;
 mod terminal;
 mod topics;
 mod trace;

@@ -23,14 +23,13 @@ mod crm_standby;
 mod crm_ticket;
 mod crm_verify;
 mod crmadmin;
-mod fence_metadata;
 pub mod guard;
 mod interrupt;
 mod iso8601;
+mod lab;
 mod meatclient;
 mod option_lists;
 mod output;
-mod own_agents;
 mod pacemakerd;
 pub mod screen;
 mod source;
@@ -42,8 +41,8 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::ExitCode;
 
-pub use crm::editors;
 use hafen_reports::command_line as options;
+pub use lab::find_lab_sockets_with;
 
 /// An applet: takes its arguments, its own name first.
 pub type Applet = fn(Vec<OsString>) -> ExitCode;

@@ -12,8 +12,8 @@ use hafen_cib::xml::{escaped_content, escaped_value};
 use hafen_client::{CTIME, Client, ClientError, SOCKET_PATH, SOCKET_VARIABLE, tell_waits};
 use hafen_operations::Failure;
 
+use super::lab;
 use super::options::{Given, OUTPUT_AS, OUTPUT_TO, Spec};
-use hafen_lab::{FOLDER_VARIABLE, Lab, Layout};
 
 /// The name of the standard input on a command line.
 pub(super) const STANDARD_INPUT: &str = "-";
@@ -209,7 +209,7 @@ pub(super) fn connect() -> Result<Client, ClientError> {
     let is_agent = std::env::var_os("OCF_RESOURCE_INSTANCE").is_some();
     if !own.exists()
         && !is_agent
-        && let Some(client) = any_of_lab()
+        && let Some(client) = of_lab().next()
     {
         return Ok(client);
     }
@@ -227,20 +227,13 @@ pub(super) fn connect_all() -> Result<Vec<Client>, ClientError> {
     if std::env::var_os(SOCKET_VARIABLE).is_some() || first.path() == Path::new(SOCKET_PATH) {
         return Ok(vec![first]);
     }
-    let layout = Layout::chosen(None);
-    let lab = layout.spec().exists().then(|| Lab::open(&layout).ok()).flatten();
-    let Some(lab) = lab else { return Ok(vec![first]) };
-    Ok(lab.spec().hosts.iter().filter_map(|host| lab.client(&host.name, TIMEOUT).ok()).collect())
+    let all: Vec<Client> = of_lab().collect();
+    Ok(if all.is_empty() { vec![first] } else { all })
 }
 
-/// The first host of the lab that answers, if the environment names one: who does not think of a lab means no lab.
-fn any_of_lab() -> Option<Client> {
-    std::env::var_os(FOLDER_VARIABLE).filter(|folder| !folder.is_empty())?;
-    let layout = Layout::chosen(None);
-    if !layout.spec().exists() {
-        return None;
-    }
-    Some(Lab::open(&layout).ok()?.any_client(TIMEOUT).ok()?.1)
+/// Connects to each host of the lab that answers.
+fn of_lab() -> impl Iterator<Item = Client> {
+    lab::sockets().into_iter().filter_map(|socket| connect_at(&socket).ok())
 }
 
 /// What the system said, in its own words alone.
@@ -309,9 +302,7 @@ pub(super) fn moment(seconds: i64) -> Option<String> {
 
 /// What becomes of work that waits for processes.
 pub(super) fn waited<T>(work: impl Future<Output = T>) -> Result<T, Failed> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let failed = |error| Failed::new(CrmExit::Error, reason(&error));
-    Ok(runtime.map_err(failed)?.block_on(work))
+    hafen_validation::agents::block_on(work).map_err(|error| Failed::new(CrmExit::Error, reason(&error)))
 }
 
 /// This executable as `hafen`, whichever tool's name this process was started by.

@@ -11,8 +11,8 @@ use hafen_cib::xml::escaped_value;
 use hafen_client::Client;
 use hafen_operations::{Cluster, Failure, Fence};
 use hafen_protocol::client::{FenceOutcome, FenceRecord};
+use hafen_validation::fence_metadata;
 
-use super::fence_metadata;
 use super::guard;
 use super::options::{Given, OUTPUT_AS, Operand, OptionSpec, Spec, TOLERANCE, flag, old, valued};
 use super::output::{self, CrmExit, Failed, Printed};

@@ -31,6 +31,7 @@ fn main() -> ExitCode {
         let error = Command::new(bundles::PROGRAM).args(bundles::ARGUMENTS).exec();
         return exit::report(Err(anyhow::Error::new(error).context(bundles::PROGRAM)));
     }
+    hafen_applets::find_lab_sockets_with(target::named_lab_sockets);
     if let Some(applet) = hafen_applets::named(program.file_name().unwrap_or_default()) {
         return applet(words);
     }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use hafen_client::{Client, ClientError, SOCKET_PATH, SOCKET_VARIABLE, tell_waits};
-use hafen_lab::{Lab, Layout};
+use hafen_lab::{FOLDER_VARIABLE, Lab, Layout};
 use hafen_setup::{Paths, interrupted};
 
 use crate::arguments::Connection;
@@ -72,6 +72,15 @@ pub(crate) fn of_lab(connection: &Connection) -> anyhow::Result<Option<Lab>> {
         return Ok(None);
     }
     Ok(Some(Lab::open(&layout)?))
+}
+
+/// The sockets of the running hosts in the lab of `HAFEN_LAB`. Pacemaker's tools use no lab that was not named.
+pub(crate) fn named_lab_sockets() -> Vec<PathBuf> {
+    let is_named = std::env::var_os(FOLDER_VARIABLE).is_some_and(|folder| !folder.is_empty());
+    let Some(lab) = is_named.then(|| Lab::open(&Layout::chosen(None)).ok()).flatten() else {
+        return Vec::new();
+    };
+    lab.spec().hosts.iter().filter_map(|host| lab.daemon_socket(&host.name).ok()).collect()
 }
 
 /// Who asks, for the record of changes.

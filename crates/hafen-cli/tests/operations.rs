@@ -144,7 +144,7 @@ fn made(daemon: &FakeDaemon) -> String {
     for request in daemon.changes() {
         let Request::Change { edits, origin, .. } = request else { panic!("{request:?}") };
         assert_eq!(origin, "somebody: a test");
-        cib = hafen_node::edited(&cib, &edits).expect("it fits");
+        cib = hafen_protocol::client::edited(&cib, &edits).expect("it fits");
     }
     configuration(&cib)
 }

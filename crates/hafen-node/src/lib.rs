@@ -22,5 +22,4 @@ pub mod replica;
 mod stored;
 
 pub use api::{Identity, Input, Output, Settings};
-pub use edits::edited;
 pub use node::Node;

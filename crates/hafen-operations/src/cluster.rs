@@ -245,7 +245,7 @@ impl Cluster {
     /// them in a part of the cluster that has none.
     pub fn edit(&mut self, edits: Vec<Edit>, without_quorum: bool) -> Result<(), Failure> {
         let edited = |cib: &Cib| {
-            let edited = hafen_node::edited(cib, &edits);
+            let edited = hafen_protocol::client::edited(cib, &edits);
             edited.map_err(|failure| Failure::Daemon(ClientError::Refused(failure)))
         };
         let Place::Daemon(client) = &mut self.place else {

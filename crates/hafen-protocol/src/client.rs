@@ -2,6 +2,7 @@
 
 mod advice;
 mod devices;
+mod edits;
 mod event;
 mod report;
 
@@ -11,6 +12,7 @@ use crate::message::{FenceTry, ProofLevel};
 
 pub use advice::Advice;
 pub use devices::{FailedDevice, failed_devices};
+pub use edits::{edited, parse_fragment};
 pub use event::{Event, EventResult};
 pub use report::{
     FailedOperation, GapExtent, HostReport, LEFT_RUNNING, LinkReport, ProtectionGap, RemoteReport,
@@ -469,4 +471,12 @@ pub struct Failure {
     pub message: String,
     /// What to do.
     pub mend: String,
+}
+
+impl Failure {
+    /// A failure of the kind `invalid`.
+    #[must_use]
+    pub fn invalid(message: String, hint: &str) -> Self {
+        Self { kind: "invalid".to_owned(), message, mend: hint.to_owned() }
+    }
 }

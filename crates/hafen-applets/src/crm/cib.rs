@@ -5,9 +5,9 @@ use std::process::ExitCode;
 use hafen_cib::Cib;
 use hafen_cib::merge::Conflict;
 use hafen_operations::{Failure, conforms, merged};
+use hafen_validation::new_errors;
 
 use super::commit;
-use super::findings::new_errors;
 use super::script;
 use super::shell::{Mode, Outcome, Shell};
 use crate::crm_shadow;

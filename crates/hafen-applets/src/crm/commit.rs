@@ -7,9 +7,9 @@ use hafen_cib::merge::{self, Conflict, Touch};
 use hafen_cib::{Cib, Document, Element};
 use hafen_operations::{Failure, conforms, danger, merged, reconfigured, would_start_twice};
 use hafen_scheduler::{Preview, preview};
+use hafen_validation::Findings;
 
 use super::cibstatus::simulate_cib;
-use super::findings::Findings;
 use super::shell::{Mode, Outcome, Shell};
 use crate::guard::{LINES_MAXIMUM, lines};
 use crate::interrupt::{self, Doing};
@@ -68,7 +68,7 @@ fn check_and_confirm(
         refuse_wrong_values(shell, &present, &wanted)?;
     }
     let found = Findings::of(&present, &wanted);
-    found.tell();
+    found.errors.iter().chain(&found.warnings).for_each(|line| eprintln!("{line}"));
     // No cluster takes it in, whatever is forced.
     if conforms(&present) && !conforms(&wanted) {
         shell

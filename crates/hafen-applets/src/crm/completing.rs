@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use hafen_agents::{AgentName, Agents};
 use hafen_cib::{Cib, Element, NodeId};
 use hafen_crm::Statement;
+use hafen_validation::primitives::agent_of;
 
-use super::values::agent_of;
 use crate::output;
 
 /// Attributes of operations that are times: a number alone is in seconds.

@@ -5,10 +5,11 @@ use std::path::Path;
 
 use hafen_cib::Cib;
 use hafen_crm::{Candidate, Catalogue, Completion, Span};
+use hafen_validation::primitives::agent_of;
 
 use super::levels::{CONFIGURE, Command, Level, RESOURCE, ROOT};
 use super::preferences::OPTIONS;
-use super::{preferences, usage, values};
+use super::{preferences, usage};
 use crate::source;
 
 /// Words that each level has.
@@ -215,7 +216,7 @@ impl Behind<'_> {
         let Known { cib, agents } = self.known;
         let Some(id) = self.words.first() else { return Vec::new() };
         let of_resource = std::ptr::eq(self.level, &RESOURCE);
-        let head = match (list, values::agent_of(cib, id).ok()) {
+        let head = match (list, agent_of(cib, id).ok()) {
             ("param", Some(agent)) => format!("primitive new {agent} params "),
             ("meta", Some(agent)) => format!("primitive new {agent} meta "),
             ("operations", Some(agent)) => format!("primitive new {agent} op "),

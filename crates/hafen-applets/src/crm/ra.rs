@@ -5,12 +5,13 @@ use std::io::IsTerminal;
 
 use hafen_agents::{AgentClass, AgentName, Agents};
 use hafen_cib::metadata::AgentMetadata;
+use hafen_validation::agents::{CLASSES, all};
+use hafen_validation::editors;
 
+use super::ra_info;
 use super::shell::{Outcome, Shell, told};
-use super::{editors, ra_info};
 use crate::crm_resource;
 use crate::crm_resource::agent_calls::{self, Call, Task};
-use crate::crm_resource::agents::{CLASSES, all};
 use crate::{option_lists, output};
 
 /// How wide a list may be.

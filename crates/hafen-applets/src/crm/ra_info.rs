@@ -1,6 +1,7 @@
 //! What an agent says of itself, as people read it.
 
 use hafen_cib::metadata::{Action, AgentMetadata, Parameter};
+use hafen_validation::primitives::time;
 
 /// No line is longer, where words can be parted.
 const COLUMNS: usize = 80;
@@ -80,15 +81,6 @@ fn actions(actions: &[Action]) -> String {
         text.push('\n');
     }
     text
-}
-
-/// A time as the language writes it.
-pub(super) fn time(milliseconds: u64) -> String {
-    if milliseconds.is_multiple_of(1000) {
-        format!("{}s", milliseconds / 1000)
-    } else {
-        format!("{milliseconds}ms")
-    }
 }
 
 fn one_line(text: &str) -> String {

@@ -6,9 +6,9 @@ use std::process::ExitCode;
 use hafen_cib::values::parse_duration_ms;
 use hafen_operations::{Forget, ResourceValue, Restart, Scope, ValueOf};
 use hafen_protocol::client::FailuresOf;
+use hafen_validation::tags;
 
 use super::shell::{Outcome, Shell, told};
-use super::tags;
 use crate::crm_attribute::{self, Deed, Wanted as Attribute};
 use crate::crm_failcount;
 use crate::crm_resource::actions::{self, WAIT_MAXIMUM};

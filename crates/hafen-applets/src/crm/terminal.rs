@@ -8,6 +8,7 @@ use std::process::ExitCode;
 
 use hafen_cib::Cib;
 use hafen_crm::Candidate;
+use hafen_validation::Installed;
 use rustyline::completion::{Completer, Pair};
 use rustyline::error::ReadlineError;
 use rustyline::highlight::Highlighter;
@@ -16,7 +17,6 @@ use rustyline::history::FileHistory;
 use rustyline::validate::{ValidationContext, ValidationResult, Validator};
 use rustyline::{CompletionType, Config, Context, Editor, Helper};
 
-use super::catalogue::Installed;
 use super::completion::{self, At, Known};
 use super::script;
 use super::shell::{Flow, Outcome, Shell};

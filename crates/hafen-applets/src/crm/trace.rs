@@ -4,9 +4,9 @@ use std::process::ExitCode;
 
 use hafen_cib::values::parse_duration_ms;
 use hafen_cib::{Cib, Element, NodeId};
+use hafen_validation::primitives::{agent_of, primitive};
 
 use super::shell::{Outcome, Shell};
-use super::values::{agent_of, primitive};
 use crate::output::{CrmExit, Failed};
 
 /// The parameter of an operation that has an OCF agent trace itself, and the one that says where to.

@@ -1,12 +1,13 @@
 //! The level `configure`: values by their paths, options, what agents advise, and the schema.
 
 use hafen_cib::catalogue::{CLUSTER, Described};
-use hafen_cib::metadata::{Action, AgentMetadata};
+use hafen_cib::metadata::AgentMetadata;
 use hafen_cib::values::{parse_boolean, parse_duration_ms};
 use hafen_cib::{Cib, Element, NodeId, SCHEMA};
+use hafen_validation::primitives::{action_of, agent_of, primitive, time};
 
 use super::shell::{Outcome, Shell, told};
-use super::{configure, ra, ra_info};
+use super::{configure, ra};
 use crate::crm_resource;
 use crate::crm_resource::agent_calls::{self, Call, Task};
 use crate::output;
@@ -114,44 +115,6 @@ pub(super) fn default_timeouts(shell: &mut Shell, words: &[String]) -> Outcome {
     Ok(())
 }
 
-/// The agent of a primitive or a template, with what comes from its template.
-pub(super) fn agent_of(cib: &Cib, id: &str) -> Result<String, String> {
-    let found = primitive(cib, id).ok_or_else(|| match cib.document().by_id(id) {
-        Some(_) => format!("{id} is not a primitive"),
-        None => format!("object {id} does not exist"),
-    })?;
-    let of = match found.attribute("template") {
-        Some(template) => cib.document().all_by_id(template).into_iter().find(|one| one.name() == "template"),
-        None => Some(found),
-    };
-    let of = of.ok_or_else(|| format!("the template of {id} does not exist"))?;
-    let parts = ["class", "provider", "type"].into_iter().filter_map(|name| of.attribute(name));
-    Ok(parts.collect::<Vec<_>>().join(":"))
-}
-
-/// A primitive, or a template of some.
-pub(super) fn primitive<'c>(cib: &'c Cib, id: &str) -> Option<Element<'c>> {
-    let found = cib.document().all_by_id(id).into_iter();
-    found.into_iter().find(|one| matches!(one.name(), "primitive" | "template"))
-}
-
-/// The action of the agent that an operation is: of its role and its depth where there are several.
-pub(super) fn action_of<'m>(operation: Element<'_>, metadata: &'m AgentMetadata) -> Option<&'m Action> {
-    let name = operation.attribute("name")?;
-    let depth = operation
-        .descendants()
-        .find(|pair| pair.attribute("name") == Some("OCF_CHECK_LEVEL"))
-        .and_then(|pair| pair.attribute("value"))
-        .and_then(|depth| depth.parse().ok())
-        .unwrap_or(0);
-    let actions = || metadata.actions.iter().filter(|action| action.name == name);
-    let role = operation.attribute("role").map(str::to_owned);
-    actions()
-        .find(|action| action.depth == depth && action.role == role)
-        .or_else(|| actions().find(|action| action.depth == depth))
-        .or_else(|| actions().next())
-}
-
 /// The timeout that an operation has without one of its own: its template's, or what holds for all operations.
 fn inherited_timeout(cib: &Cib, found: Element<'_>, name: &str, interval: &str) -> Option<String> {
     let template = found.attribute("template").and_then(|id| primitive(cib, id));
@@ -206,8 +169,8 @@ fn advise(cib: &mut Cib, id: &str, metadata: &AgentMetadata) -> Vec<String> {
         if enough {
             continue;
         }
-        cib.document_mut().set_attribute(node, "timeout", &ra_info::time(advised));
-        notes.push(format!("{id}: {title}: timeout {}{told}", ra_info::time(advised)));
+        cib.document_mut().set_attribute(node, "timeout", &time(advised));
+        notes.push(format!("{id}: {title}: timeout {}{told}", time(advised)));
     }
     if missing.is_empty() {
         return notes;
@@ -221,7 +184,7 @@ fn advise(cib: &mut Cib, id: &str, metadata: &AgentMetadata) -> Vec<String> {
             continue;
         }
         let operation = document.append_element(place, "op");
-        let time = ra_info::time(advised);
+        let time = time(advised);
         for (attribute, value) in
             [("name", name), ("timeout", time.as_str()), ("interval", "0s"), ("id", made.as_str())]
         {

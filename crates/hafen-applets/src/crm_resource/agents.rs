@@ -3,25 +3,15 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use hafen_agents::{AgentClass, AgentName, AgentPaths, Agents};
+use hafen_agents::{AgentClass, AgentName, Agents};
 use hafen_cib::xml::escaped_value;
+use hafen_validation::agents::{CLASSES, all};
+use hafen_validation::{fence_metadata, own_agents};
 
-use super::super::fence_metadata;
 use super::super::output::{self, CrmExit, Failed, Printed};
-use super::super::own_agents;
 
 /// It is there where systemd runs.
 const RUNNING_SYSTEMD: &str = "/run/systemd/system";
-
-/// Classes by their names.
-pub(crate) const CLASSES: [(&str, AgentClass); 6] = [
-    ("ocf", AgentClass::Ocf),
-    ("service", AgentClass::Service),
-    ("lsb", AgentClass::Lsb),
-    ("heartbeat", AgentClass::Heartbeat),
-    ("systemd", AgentClass::Systemd),
-    ("stonith", AgentClass::Stonith),
-];
 
 fn list(name: &str, found: &[String]) -> Printed {
     let items: String =
@@ -30,11 +20,6 @@ fn list(name: &str, found: &[String]) -> Printed {
     printed
         .add(&found.join("\n"), &format!("<list name=\"{name}\" count=\"{}\">\n{items}</list>", found.len()));
     printed
-}
-
-/// The agents of a class; none where they cannot be listed.
-pub(crate) fn all(class: AgentClass) -> Vec<AgentName> {
-    AgentPaths::default().list(class).unwrap_or_default()
 }
 
 fn error(text: String, exit: CrmExit) -> Failed {

@@ -7,13 +7,13 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use hafen_agents::secrets::is_secret;
 use hafen_agents::{AgentClass, AgentName};
-use hafen_applets::editors::{self, Installed};
 use hafen_cib::Cib;
 use hafen_cib::catalogue::{self, Described};
 use hafen_cib::metadata::Parameter;
 use hafen_cib::options::{self, CLUSTER_OPTIONS, OWN_OPTIONS, OptionType};
 use hafen_crm::Filter;
 use hafen_operations::hiding;
+use hafen_validation::{Installed, editors};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

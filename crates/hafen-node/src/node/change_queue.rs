@@ -7,7 +7,7 @@ use hafen_cib::acl::{self, User};
 use hafen_cib::merge;
 use hafen_cib::{Cib, Patchset, Version};
 use hafen_protocol::MemberId;
-use hafen_protocol::client::{Edit, Failure};
+use hafen_protocol::client::{self, Edit, Failure};
 use hafen_protocol::message::{Change, ChangeAsked, Lineage, Message, Requester, WantedChange};
 
 use super::changes::no_quorum;
@@ -182,8 +182,8 @@ impl Node {
         let merged = restricted.is_none().then(|| self.merged(&before, &asking.edits)).flatten();
         let next = match (merged, restricted) {
             (Some(merged), _) => merged,
-            (None, Some(_)) => edits::edited(&before, &access::of_a_part(&asking.edits))?,
-            (None, None) => edits::edited(&before, &asking.edits)?,
+            (None, Some(_)) => client::edited(&before, &access::of_a_part(&asking.edits))?,
+            (None, None) => client::edited(&before, &asking.edits)?,
         };
         edits::refuse_second_starts(&next, &asking.edits, self.now.epoch_seconds())?;
         let mut next = super::without_status(next);

@@ -45,7 +45,7 @@ fn faults(cib: &Cib) -> Vec<String> {
 }
 
 /// What a change adds to that, or takes away from a machine.
-pub(in crate::crm) fn harm(before: &Cib, after: &Cib) -> Vec<String> {
+pub(crate) fn harm(before: &Cib, after: &Cib) -> Vec<String> {
     let (known, mut all) = (faults(before), faults(after));
     all.retain(|fault| !known.contains(fault));
     let new: Vec<_> =

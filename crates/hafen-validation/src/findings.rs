@@ -2,27 +2,27 @@
 
 mod agents;
 mod constraints;
-pub(super) mod machines;
+pub(crate) mod machines;
 
 use std::collections::BTreeSet;
 
 use hafen_cib::options::{self, OPERATION_OPTIONS, OptionInfo, RESOURCE_OPTIONS};
 use hafen_cib::{Cib, Element, checks};
 
-use crate::crm_verify;
+use crate::verify;
 
 /// What was found, a line each (agents that are missing have several).
 #[derive(Debug, Default)]
-pub(super) struct Findings {
+pub struct Findings {
     /// What cannot work: these need force.
-    pub(super) errors: Vec<String>,
+    pub errors: Vec<String>,
     /// What may be meant otherwise.
-    pub(super) warnings: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 impl Findings {
     /// Holds a change against what the cluster reads, and against what agents say of themselves.
-    pub(super) fn of(before: &Cib, after: &Cib) -> Self {
+    pub fn of(before: &Cib, after: &Cib) -> Self {
         let mut found = Self { errors: new_errors(before, after), warnings: Vec::new() };
         agents::check(before, after, &mut found);
         // Of its own what an agent says is clearer.
@@ -73,17 +73,12 @@ impl Findings {
             }
         }
     }
-
-    /// Prints all on standard error.
-    pub(super) fn tell(&self) {
-        self.errors.iter().chain(&self.warnings).for_each(|line| eprintln!("{line}"));
-    }
 }
 
 /// What the cluster cannot read, and could before.
-pub(super) fn new_errors(before: &Cib, after: &Cib) -> Vec<String> {
-    let known = crm_verify::errors(before);
-    crm_verify::errors(after).into_iter().filter(|error| !known.contains(error)).collect()
+pub fn new_errors(before: &Cib, after: &Cib) -> Vec<String> {
+    let known = verify::errors(before);
+    verify::errors(after).into_iter().filter(|error| !known.contains(error)).collect()
 }
 
 /// The parameters that operations have of their own, with the id of the operation.

@@ -5,6 +5,7 @@ mod operations;
 mod resources;
 
 use std::collections::BTreeSet;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use hafen_cib::options::{CLUSTER_OPTIONS, canonical_property};
 use hafen_cib::values::parse_boolean;
@@ -13,13 +14,12 @@ use hafen_cib::{Cib, Document};
 use hafen_reports::{MonitorView, Sections};
 use hafen_scheduler::whereabouts;
 
-use super::super::output;
-
 /// One complaint.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Complaint {
+pub struct Complaint {
     /// Whether it is no mere warning; the configuration is invalid in either case.
     pub is_error: bool,
+    /// The message, in Pacemaker's words.
     pub text: String,
     /// Whether it is about the state of hosts, not about what is configured.
     pub of_state: bool,
@@ -30,9 +30,15 @@ pub(super) struct Complaint {
 }
 
 impl Complaint {
-    pub(super) fn line(&self) -> String {
+    /// The message with its severity.
+    pub fn line(&self) -> String {
         format!("{}: {}", if self.is_error { "error" } else { "warning" }, self.text)
     }
+}
+
+/// Seconds since the Unix epoch.
+fn now() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())
 }
 
 #[derive(Default)]
@@ -84,7 +90,7 @@ impl Complaints {
 /// What the scheduler complains of; and what it notices of the state, which makes nothing invalid.
 pub(super) fn complaints(cib: &Cib) -> (Vec<Complaint>, Vec<String>) {
     let mut found = Complaints::default();
-    let all = whereabouts(cib, output::now());
+    let all = whereabouts(cib, now());
     properties(cib, &mut found);
     nodes(cib, &mut found);
     let instances = resources::instances(cib, &all);
@@ -158,7 +164,7 @@ fn unclean(cib: &Cib, found: &mut Complaints) {
         return;
     }
     let view = MonitorView { sections: Sections::NODES, ..MonitorView::default() };
-    let Ok(shown) = Document::parse(&format!("<shown>{}</shown>", view.xml(cib, output::now(), ""))) else {
+    let Ok(shown) = Document::parse(&format!("<shown>{}</shown>", view.xml(cib, now(), ""))) else {
         return;
     };
     let mut any = false;

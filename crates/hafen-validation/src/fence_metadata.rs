@@ -12,7 +12,7 @@ const OWN_ACTIONS: [&str; 2] = ["stop", "start"];
 const OWN_TIMEOUT: &str = "20s";
 
 /// What is told; metadata that is no XML, as it is.
-pub(super) fn as_told(xml: &str) -> String {
+pub fn as_told(xml: &str) -> String {
     let Ok(mut document) = Document::parse(xml) else { return xml.to_owned() };
     complete(&mut document);
     let mut text = String::new();

@@ -7,7 +7,7 @@ use std::time::Duration;
 use hafen_agents::{AgentClass, AgentName, AgentPaths, Agents};
 use hafen_cib::metadata::AgentMetadata;
 
-use crate::output;
+use crate::agents::block_on;
 
 /// How long somebody who asks for a completion waits for an agent.
 const WAIT: Duration = Duration::from_secs(2);
@@ -52,12 +52,12 @@ impl Installed {
     }
 
     /// The agents, once they are known.
-    pub(super) fn names(&self) -> Vec<AgentName> {
+    fn names(&self) -> Vec<AgentName> {
         self.0.wait(|known| known.agents.clone()).unwrap_or_default()
     }
 
     /// Asks an agent about itself, if it is one, and was not asked.
-    pub(super) fn ask(&self, agent: &str) {
+    pub fn ask(&self, agent: &str) {
         let mut known = self.0.known.lock().unwrap_or_else(PoisonError::into_inner);
         let asked = known.said.values().filter(|said| matches!(said, Said::Asked)).count();
         if known.said.contains_key(agent) || asked >= ASKED_AT_ONCE_MAXIMUM {
@@ -68,7 +68,7 @@ impl Installed {
         drop(known);
         let (shared, agent) = (Arc::clone(&self.0), agent.to_owned());
         std::thread::spawn(move || {
-            let said = output::waited(Agents::default().describe(&name)).ok().and_then(Result::ok);
+            let said = block_on(Agents::default().describe(&name)).ok().and_then(Result::ok);
             shared.learn(|known| _ = known.said.insert(agent, Said::Known(said.map(Arc::new))));
         });
     }

@@ -11,10 +11,9 @@ use hafen_cib::{Cib, Element};
 use hafen_ocf::systemd;
 
 use super::Findings;
-use crate::crm::ra_info::time;
-use crate::crm::values::{action_of, agent_of, primitive};
-use crate::crm_resource::agents::all;
-use crate::{fence_metadata, output, own_agents};
+use crate::agents::{all, block_on};
+use crate::primitives::{action_of, agent_of, primitive, time};
+use crate::{fence_metadata, own_agents};
 
 /// Operations that every agent may be given, whatever its metadata say.
 const ALWAYS: [&str; 5] = ["start", "stop", "monitor", "status", "notify"];
@@ -96,7 +95,7 @@ fn said(id: &str, agent: &AgentName, found: &mut Findings) -> Option<AgentMetada
             return None;
         }
     }
-    let asked = output::waited(Agents::default().metadata(agent)).ok()?;
+    let asked = block_on(Agents::default().metadata(agent)).ok()?;
     let text = asked.map_err(|error| error.to_string()).map(|text| match agent.class {
         AgentClass::Stonith => fence_metadata::as_told(&text),
         _ => text,

@@ -8,11 +8,10 @@ use hafen_cib::checks::{Severity, check, wrong_values};
 use hafen_cib::metadata::AgentMetadata;
 use hafen_cib::views::Resource;
 
-pub use super::catalogue::Installed;
 use super::findings::Findings;
 use super::findings::machines::harm;
-use crate::crm_resource::agents::{CLASSES, all};
-use crate::{fence_metadata, output, own_agents};
+use crate::agents::{CLASSES, all, block_on};
+use crate::{fence_metadata, own_agents};
 
 /// The agents that this host has, with those that are part of this program.
 #[must_use]
@@ -27,7 +26,7 @@ pub fn describe(agent: &AgentName) -> Result<AgentMetadata, String> {
     let text = match own_agents::is_own(agent) {
         true => own_agents::metadata(agent)?,
         false => {
-            let asked = output::waited(Agents::default().metadata(agent));
+            let asked = block_on(Agents::default().metadata(agent));
             asked.map_err(|_| format!("{agent} cannot be asked now"))?.map_err(|error| error.to_string())?
         }
     };

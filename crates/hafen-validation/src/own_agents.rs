@@ -8,7 +8,7 @@ use hafen_agents::AgentName;
 const PROVIDER: &str = "hafen";
 
 /// Whether an agent would be part of this program.
-pub(super) fn is_own(agent: &AgentName) -> bool {
+pub fn is_own(agent: &AgentName) -> bool {
     agent.provider.as_deref() == Some(PROVIDER)
 }
 
@@ -16,7 +16,7 @@ pub(super) fn is_own(agent: &AgentName) -> bool {
 ///
 /// # Errors
 /// There is none of that name; those that there are.
-pub(super) fn metadata(agent: &AgentName) -> Result<String, String> {
+pub fn metadata(agent: &AgentName) -> Result<String, String> {
     hafen_ocf::metadata(&agent.kind).ok_or_else(|| {
         let known = hafen_ocf::RESOURCE_AGENTS.map(|kind| format!("ocf:{PROVIDER}:{kind}")).join(", ");
         format!("there is no agent {agent}: there are {known}")
@@ -24,6 +24,6 @@ pub(super) fn metadata(agent: &AgentName) -> Result<String, String> {
 }
 
 /// Why a resource could start with these parameters on no host.
-pub(super) fn fault(agent: &AgentName, parameters: &BTreeMap<&str, &str>) -> Option<String> {
+pub(crate) fn fault(agent: &AgentName, parameters: &BTreeMap<&str, &str>) -> Option<String> {
     hafen_ocf::fault(&agent.kind, parameters)
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use hafen_cib::views::{Constraint, Resource, ResourceSet};
 use hafen_cib::{Cib, Element};
 
-use crate::crm::tags;
+use crate::tags;
 
 /// The top-level resources of one constraint, each with whether its promoted role is meant.
 type Tie<'a> = Vec<(&'a str, bool)>;
