@@ -80,8 +80,8 @@ fn main() -> ExitCode {
     let mut oracle = match Oracle::find() {
         Ok(oracle) => oracle,
         Err(text) => {
-            println!("skipped: {text}");
-            return ExitCode::SUCCESS;
+            eprintln!("hafen-differential: {text}");
+            return ExitCode::FAILURE;
         }
     };
     oracle.validate = arguments.validate;

@@ -227,7 +227,7 @@ mod tests {
 
     #[test]
     fn another_users_lock_holds_nobody_up_where_everybody_can_write() {
-        if !rustix::process::geteuid().is_root() {
+        if !hafen_testing::require_root() {
             return;
         }
         let folder = tempfile::tempdir().expect("a folder");
@@ -243,7 +243,7 @@ mod tests {
 
     #[test]
     fn who_locked_an_open_file_of_an_earlier_release_holds_nobody_up() {
-        if !rustix::process::geteuid().is_root() {
+        if !hafen_testing::require_root() {
             return;
         }
         let folder = tempfile::tempdir().expect("a folder");
@@ -334,8 +334,7 @@ mod tests {
             acl.extend(id.to_le_bytes());
         }
         if rustix::fs::setxattr(&path, ACL, &acl, XattrFlags::empty()).is_err() {
-            // This file system has none.
-            return;
+            return hafen_testing::skip("this file system has no ACLs");
         }
         write_private(&path, b"second").expect("written");
         let mut kept = vec![0; ACL_BYTES_MAXIMUM];

@@ -133,18 +133,9 @@ mod tests {
         command
     }
 
-    fn may_make_namespaces() -> bool {
-        let allowed = rustix::process::geteuid().is_root();
-        assert!(allowed || std::env::var("CI").as_deref() != Ok("true"), "these tests need root");
-        if !allowed {
-            eprintln!("skipped: making namespaces needs root");
-        }
-        allowed
-    }
-
     #[test]
     fn the_first_process_is_init_and_others_can_join_it() {
-        if !may_make_namespaces() {
+        if !hafen_testing::require_root() {
             return;
         }
         let before = std::fs::read_link("/proc/self/ns/net").expect("own network");
@@ -169,7 +160,7 @@ mod tests {
 
     #[test]
     fn the_end_of_init_ends_everything_inside() {
-        if !may_make_namespaces() {
+        if !hafen_testing::require_root() {
             return;
         }
         let mut init = spawn_in_new(shell("setsid sleep 600 & echo started; read wait"), Namespaces::HOST)

@@ -90,6 +90,9 @@ pub(super) fn play_and_report(lab: &Lab, scenario: &Scenario) -> anyhow::Result<
     for finding in &report.findings {
         outln!("  {finding}");
     }
+    for reason in &report.skipped {
+        outln!("  SKIPPED, {reason}");
+    }
     for event in &report.events {
         outln!("  {event}");
     }

@@ -53,12 +53,10 @@ fn the_ledger_tells_the_scores_of_our_cases() {
     assert!(check(&cases, 1) > 20);
 }
 
-/// Pacemaker's cases lie beside the project, where they are present.
 #[test]
 fn the_ledger_tells_the_scores_of_pacemakers_cases() {
-    let cases = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/scheduler-cases/xml");
-    let seen = check(&cases, 0);
-    eprintln!("{seen} cases");
+    let Some(cases) = hafen_testing::require_scheduler_cases() else { return };
+    assert!(check(&cases.join("xml"), 0) > 600);
 }
 
 const CIB: &str = r#"<cib validate-with="pacemaker-4.0" admin_epoch="0" epoch="1" num_updates="0" have-quorum="1">

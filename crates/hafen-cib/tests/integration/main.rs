@@ -1,0 +1,4 @@
+//! The CIB against the project's cases and documents.
+
+mod corpus;
+mod old_names;

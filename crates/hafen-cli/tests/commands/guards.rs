@@ -1,0 +1,257 @@
+//! Every way to change a cluster: each shows what a change leads to, and at a terminal asks where something that runs is
+//! interrupted or protection is lost. Scripts are never asked.
+
+use std::io::Write;
+use std::process::{Command, Stdio};
+
+use crate::daemon::FakeDaemon;
+use hafen_protocol::client::Request;
+
+/// Of two hosts the first is in standby; the second runs `d1` and `d2`.
+fn cib() -> String {
+    let record = |id: &str, (operation, rc): (&str, u32)| {
+        format!(
+            r#"<lrm_resource id="{id}" class="ocf" provider="pacemaker" type="Dummy"><lrm_rsc_op id="{id}_last_0" operation="{operation}" call-id="1" rc-code="{rc}" op-status="0" interval="0" transition-key="1:1:{rc}:0a0a0a0a-0000-4000-8000-000000000000"/></lrm_resource>"#
+        )
+    };
+    let state = |id: u32, how: (&str, u32)| {
+        format!(
+            r#"<node_state id="{id}" uname="host{id}" in_ccm="true" crmd="online" join="member" expected="member"><lrm id="{id}"><lrm_resources>{}{}</lrm_resources></lrm></node_state>"#,
+            record("d1", how),
+            record("d2", how)
+        )
+    };
+    let dummy = |id: &str| format!(r#"<primitive id="{id}" class="ocf" provider="pacemaker" type="Dummy"/>"#);
+    format!(
+        r#"<cib crm_feature_set="3.20.0" validate-with="pacemaker-4.0" admin_epoch="0" epoch="54" num_updates="0" have-quorum="1"><configuration>
+<crm_config/><nodes><node id="1" uname="host1"><instance_attributes id="nodes-1"><nvpair id="nodes-1-standby" name="standby" value="on"/></instance_attributes></node>
+<node id="2" uname="host2"/></nodes><resources><primitive id="power" class="stonith" type="fence_x"/>{}{}</resources><constraints/></configuration>
+<status>{}{}</status></cib>"#,
+        dummy("d1"),
+        dummy("d2"),
+        state(1, ("monitor", 7)),
+        state(2, ("start", 0))
+    )
+}
+
+/// What a command printed, how it ended, and whether it changed anything.
+#[derive(Debug)]
+struct Said {
+    text: String,
+    status: i32,
+    has_changed: bool,
+}
+
+/// Runs a command line; at a terminal, which is `script`'s, with an answer to what it asks.
+fn run(line: &str, answer: Option<&str>) -> Said {
+    let daemon = FakeDaemon::with_cib(&cib());
+    let newer = daemon.folder().join("newer.xml");
+    let empty = r#"<cib validate-with="pacemaker-4.0" admin_epoch="0" epoch="55"><configuration><crm_config/><nodes/><resources><primitive id="power" class="stonith" type="fence_x"/></resources><constraints/></configuration></cib>"#;
+    std::fs::write(newer, empty).expect("written");
+    std::fs::write(daemon.folder().join("older.xml"), empty.replace("55", "53")).expect("written");
+    let bare = empty.replace(r#"<primitive id="power" class="stonith" type="fence_x"/>"#, "");
+    std::fs::write(daemon.folder().join("bare.xml"), bare).expect("written");
+    let unfenced = "property stonith-enabled=false\n";
+    std::fs::write(daemon.folder().join("unfenced.cli"), unfenced).expect("written");
+    std::fs::write(daemon.folder().join("unfenced.crm"), format!("configure\n{unfenced}")).expect("written");
+    std::fs::write(daemon.folder().join("away.crm"), "configure\nlocation l1 d1 -inf: host2\n")
+        .expect("written");
+    let hafen = env!("CARGO_BIN_EXE_hafen");
+    let mut command = match answer {
+        Some(_) => {
+            let mut command = Command::new("script");
+            command.args(["-qfec", &format!("{hafen} {line}"), "/dev/null"]);
+            command
+        }
+        None => {
+            let mut command = Command::new("sh");
+            command.args(["-c", &format!("{hafen} {line}")]);
+            command
+        }
+    };
+    command.env("HAFEN_SOCKET", daemon.socket()).env("XDG_CONFIG_HOME", daemon.folder());
+    command.env_remove("CIB_file").env_remove("CIB_shadow").current_dir(daemon.folder());
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = command.spawn().expect("util-linux has `script`");
+    let mut keys = child.stdin.take().expect("piped");
+    // The terminal keeps it until it is read.
+    let _ = keys.write_all(answer.map_or_else(String::new, |answer| format!("{answer}\n")).as_bytes());
+    let output = child.wait_with_output().expect("it ends");
+    drop(keys);
+    let text =
+        String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr);
+    let changes = |request: &Request| {
+        matches!(request, Request::Change { .. } | Request::SetAttribute { .. } | Request::Fence { .. })
+    };
+    let has_changed = daemon.changes().iter().any(changes);
+    Said { text, status: output.status.code().unwrap_or(-1), has_changed }
+}
+
+/// The word counts only if no device contradicts it; one that tries to fence that host may answer very late.
+#[test]
+fn a_human_s_word_does_not_wait_for_fence_devices_without_end() {
+    let daemon = FakeDaemon::with_cib(&cib().replace("fence_x", "fence_hangs"));
+    let mut command = Command::new(env!("CARGO_BIN_EXE_hafen"));
+    command.args(["fence", "confirm", "host2", "--yes-host", "host2", "--timeout", "1"]);
+    let output = command.env("HAFEN_SOCKET", daemon.socket()).output().expect("hafen runs");
+    assert!(output.status.success(), "{output:?}");
+    assert!(matches!(&daemon.changes()[..], [Request::ConfirmOff { host, .. }] if host == "host2"));
+}
+
+/// Commands that stop `d1`, and whether they are Hafen's own.
+const INTERRUPTING: [(&str, bool); 9] = [
+    ("node standby host2", true),
+    ("config load newer.xml", true),
+    ("crm configure location l1 d1 -inf: host2", true),
+    ("crm -f away.crm", true),
+    ("crm node standby host2", true),
+    ("cibadmin -D -X '<primitive id=\"d1\"/>'", false),
+    ("crm_standby -N host2 -v on", false),
+    ("crm_standby -N host2 -l reboot -v on", false),
+    ("crm_attribute -n stop-all-resources -v true", false),
+];
+
+#[test]
+fn at_a_terminal_every_way_in_asks_before_it_interrupts() {
+    for (line, _) in INTERRUPTING {
+        let said = run(line, Some("n"));
+        assert!(said.text.contains("Stop d1 on host2") && said.text.contains("(y/n)"), "{line}: {said:?}");
+        assert!(!said.has_changed && said.status != 0, "{line}: {said:?}");
+        let said = run(line, Some("y"));
+        assert!(said.has_changed && said.status == 0, "{line}: {said:?}");
+    }
+}
+
+/// It takes force in any case: that answers no question.
+#[test]
+fn at_a_terminal_erasing_everything_is_asked_about() {
+    let said = run("cibadmin --erase --force", Some("n"));
+    assert!(!said.has_changed && said.text.contains("(y/n)"), "{said:?}");
+    assert!(run("cibadmin --erase --force", None).has_changed);
+}
+
+/// Commands that take protection away from all, whether they are Hafen's own, and what is told.
+const UNPROTECTING: [(&str, bool, &str); 11] = [
+    ("crm configure property stonith-enabled=false", true, "fencing is off"),
+    ("crm configure property no-quorum-policy=ignore", true, "no-quorum-policy is ignore"),
+    ("crm configure property maintenance-mode=true", true, "maintenance mode is on"),
+    ("crm -F configure delete power", true, "there is no fence device"),
+    ("crm resource stop power", true, "the fence device power is stopped"),
+    ("crm -f unfenced.crm", true, "fencing is off"),
+    ("crm configure load update unfenced.cli", true, "fencing is off"),
+    ("config load bare.xml", true, "there is no fence device"),
+    ("crm_attribute -n stonith-enabled -v false", false, "fencing is off"),
+    ("crm_resource -r power --meta -p target-role -v Stopped", false, "the fence device power is stopped"),
+    ("cibadmin -D -X '<primitive id=\"power\"/>'", false, "there is no fence device"),
+];
+
+#[test]
+fn at_a_terminal_every_way_in_asks_before_protection_is_lost() {
+    for (line, is_hafens, why) in UNPROTECTING {
+        let said = run(line, Some("n"));
+        assert!(said.text.contains(why) && said.text.contains("(y/n)"), "{line}: {said:?}");
+        assert!(!said.has_changed && said.status != 0, "{line}: {said:?}");
+        let said = run(line, Some("y"));
+        assert!(said.has_changed && said.status == 0, "{line}: {said:?}");
+        let said = run(line, None);
+        assert!(said.has_changed && said.status == 0 && !said.text.contains("(y/n)"), "{line}: {said:?}");
+        assert_eq!(said.text.contains(why), is_hafens, "{line}: {said:?}");
+    }
+}
+
+#[test]
+fn at_a_terminal_pacemaker_s_tool_asks_before_it_cuts_power() {
+    let line = "stonith_admin --reboot host2 --timeout 1";
+    let said = run(line, Some("n"));
+    assert!(!said.has_changed && said.status != 0 && said.text.contains("power of host2"), "{said:?}");
+    assert!(run(line, Some("y")).has_changed);
+    let said = run(line, None);
+    assert!(said.has_changed && !said.text.contains("(y/n)"), "{said:?}");
+}
+
+#[test]
+fn at_a_terminal_the_shell_asks_before_it_cuts_power() {
+    let said = run("crm node fence host2", Some("n"));
+    assert!(!said.has_changed && said.status == 1 && said.text.contains("nothing was done"), "{said:?}");
+}
+
+#[test]
+fn scripts_are_told_and_never_asked() {
+    for (line, is_hafens) in INTERRUPTING {
+        let said = run(line, None);
+        assert!(said.has_changed && said.status == 0, "{line}: {said:?}");
+        assert!(!said.text.contains("(y/n)"), "{line}: {said:?}");
+        // Programs read what Pacemaker's tools print.
+        assert_eq!(said.text.contains("Stop d1 on host2"), is_hafens, "{line}: {said:?}");
+    }
+}
+
+#[test]
+fn the_standby_of_the_last_free_host_says_what_stops() {
+    for line in ["node standby host2", "crm node standby host2", "crm_standby -N host2 -v on"] {
+        let said = run(line, Some("n"));
+        assert!(said.text.contains("No host is left to run resources: d1, d2 stop"), "{line}: {said:?}");
+    }
+    let said = run("node standby host2 --yes", Some("n"));
+    assert!(said.has_changed && !said.text.contains("(y/n)"), "{said:?}");
+}
+
+#[test]
+fn what_is_asked_for_by_name_needs_no_second_word() {
+    for line in
+        ["crm resource stop d1", "crm_resource -r d1 --meta -p target-role -v Stopped", "node online host1"]
+    {
+        let said = run(line, Some("n"));
+        assert!(said.has_changed && said.status == 0 && !said.text.contains("(y/n)"), "{line}: {said:?}");
+    }
+}
+
+#[test]
+fn an_older_file_is_refused_but_by_force() {
+    for line in ["config load older.xml", "crm configure load xml replace older.xml"] {
+        let said = run(line, None);
+        assert!(!said.has_changed && said.status != 0, "{line}: {said:?}");
+        assert!(said.text.contains("0.53 against 0.54") && said.text.contains("--force"), "{line}: {said:?}");
+    }
+    for line in ["config load older.xml --force", "crm --force configure load xml replace older.xml"] {
+        let said = run(line, None);
+        assert!(said.has_changed && said.status == 0, "{line}: {said:?}");
+    }
+}
+
+#[test]
+fn a_value_that_an_option_does_not_take_is_refused() {
+    let said = run("crm configure property no-quorum-policy=ignroe", None);
+    let wanted =
+        "'ignroe' is no value of no-quorum-policy: stop, freeze, ignore, demote, fence. Nothing was changed.";
+    assert!(said.text.contains(wanted) && !said.text.contains("unclean"), "{said:?}");
+    assert!(!said.has_changed && said.status == 1, "{said:?}");
+}
+
+/// As with crmsh: such a resource can never start.
+#[test]
+fn an_agent_that_is_not_there_needs_force() {
+    for agent in ["ocf:nosuch:Thing", "ocf:pacemaker:Thing", "stonith:fence_nosuch"] {
+        let line = format!("configure primitive x {agent}");
+        let said = run(&format!("crm {line}"), None);
+        assert!(!said.has_changed && said.status == 1 && said.text.contains("is not installed"), "{said:?}");
+        let said = run(&format!("crm -F {line}"), None);
+        assert!(said.has_changed && said.status == 0, "{said:?}");
+    }
+    // What was there before is in nobody's way: the cluster has a device of an agent that no host has.
+    let said = run("crm configure primitive d3 ocf:pacemaker:Dummy", None);
+    assert!(said.has_changed && said.status == 0 && !said.text.contains("installed"), "{said:?}");
+}
+
+/// To the cluster that is a new machine, which starts while the old one is stopped.
+#[test]
+fn what_runs_is_not_renamed() {
+    let said = run("crm configure rename d1 d9", None);
+    assert!(!said.has_changed && said.status == 1 && said.text.contains("d1"), "{said:?}");
+}
+
+#[test]
+fn of_several_to_restart_all_are_known_before_the_first_stops() {
+    let said = run("crm resource restart d1 hots2", None);
+    assert!(!said.has_changed && said.status == 1 && said.text.contains("hots2"), "{said:?}");
+}

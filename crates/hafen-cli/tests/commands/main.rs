@@ -1,0 +1,26 @@
+//! Commands and agents of the executable, on files and against stand-ins for a daemon.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests of a shell")]
+
+mod advice;
+mod applets;
+mod command_line;
+mod common;
+mod daemon;
+mod documented;
+mod guards;
+mod operations;
+mod own_agents;
+mod passwords;
+mod restart;
+mod shell;
+mod shell_daemon;
+mod shell_habits;
+mod shell_levels;
+mod shell_rewriting;
+mod shell_terminal;
+mod shell_typed;
+mod systemd;
+mod terminal;
+mod tools;
+mod tutorials;
+mod xen;

@@ -1,0 +1,161 @@
+//! Comments, editing, filtering, and what crmsh has that this shell answers otherwise; offline on a file.
+
+use std::fs;
+
+use crate::common::Cluster;
+
+const TEXT: &str = "# the first machine\nprimitive a ocf:pacemaker:Dummy params fake=1\nprimitive b ocf:pacemaker:Dummy\n\
+    # together\ngroup g a b\nlocation l g 100: node1\n# options\nproperty stonith-enabled=false batch-limit=3\n";
+
+fn cluster() -> Cluster {
+    let cluster = Cluster::new();
+    fs::write(cluster.path("all.crm"), TEXT).expect("written");
+    cluster.done("configure load update all.crm");
+    cluster
+}
+
+#[test]
+fn comments_survive_loading_and_editing() {
+    let cluster = cluster();
+    let shown = cluster.shown();
+    for part in ["# the first machine\nprimitive a", "# together\ngroup g", "# options\nproperty"] {
+        assert!(shown.contains(part), "{part}: {shown}");
+    }
+    let said = cluster.call(&["configure", "edit"], "", "sed -i 's/batch-limit=3//;s/# options/# fencing/'");
+    assert_eq!(said.status, 0, "{said:?}");
+    let shown = cluster.shown();
+    assert!(shown.contains("# fencing\nproperty") && !shown.contains("batch-limit"), "{shown}");
+    assert!(shown.contains("# the first machine\nprimitive a"), "{shown}");
+    cluster.done("configure save saved.crm");
+    cluster.done("-F configure load replace saved.crm");
+    assert_eq!(cluster.shown(), shown);
+    fs::write(cluster.path("end.crm"), "primitive c ocf:pacemaker:Dummy\n# nothing follows\n")
+        .expect("written");
+    let said = cluster.crm("configure load update end.crm");
+    assert!(said.status == 0 && said.err.contains("end.crm:2: note: this comment is not kept"), "{said:?}");
+}
+
+#[test]
+fn what_is_edited_can_be_renamed_and_deleted() {
+    let cluster = cluster();
+    let said = cluster.call(&["configure", "edit", "g"], "", "sed -i 's/group g/group web/'");
+    assert!(said.status == 0 && said.out.contains("note: g is now called web"), "{said:?}");
+    assert!(cluster.shown().contains("location l web 100: node1"), "{}", cluster.shown());
+    let said = cluster.call(&["configure", "edit", "b"], "", "sed -i d");
+    assert_eq!(said.status, 0, "{said:?}");
+    assert!(cluster.shown().contains("group web a\n"), "{}", cluster.shown());
+    let said = cluster.call(&["configure", "edit"], "", "sed -i d");
+    assert!(said.status == 1 && said.err.contains("`erase` deletes everything"), "{said:?}");
+    assert_eq!(cluster.crm("configure edit nothing").status, 1);
+}
+
+#[test]
+fn a_program_filters_the_configuration() {
+    let cluster = cluster();
+    let filter = |words: &[&str]| cluster.call(&[&["configure", "filter"], words].concat(), "", "false");
+    assert_eq!(filter(&["sed 's/fake=1/fake=2/'"]).status, 0);
+    let shown = cluster.shown();
+    assert!(shown.contains("# the first machine\nprimitive a ocf:pacemaker:Dummy params fake=2"), "{shown}");
+    // Each object is in a line of its own.
+    assert_eq!(filter(&["grep -v '^location'"]).status, 0);
+    assert!(!cluster.shown().contains("location"));
+    assert_eq!(filter(&["sed s/batch-limit=3/batch-limit=4/", "type:property"]).status, 0);
+    assert!(cluster.shown().contains("batch-limit=4"));
+    let before = cluster.cib();
+    for (words, expected) in [
+        (&["false"][..], "nothing is changed"),
+        (&["cat", "nothing"], "object nothing does not exist"),
+        (&["echo nonsense"], "`nonsense` begins no statement"),
+        (&[], "needs a program"),
+    ] {
+        let said = filter(words);
+        assert!(said.status == 1 && said.err.contains(expected), "{words:?}: {said:?}");
+    }
+    assert_eq!(cluster.cib(), before);
+}
+
+#[test]
+fn changes_are_shown_with_options_and_deletions_and_patterns_delete() {
+    let cluster = cluster();
+    let said = cluster.script("configure\nproperty batch-limit=5\ndelete l\nshow changed\nrefresh\n");
+    assert!(said.out.contains("batch-limit=5") && said.out.contains("# deleted: location l"), "{said:?}");
+    assert!(cluster.done("configure show node*").contains("node 1: node1\nnode 2: node2"));
+    cluster.done("configure delete [ab]");
+    assert!(!cluster.shown().contains("primitive"), "{}", cluster.shown());
+    assert!(cluster.crm("configure delete x*").err.contains("object x* does not exist"));
+}
+
+#[test]
+fn what_crmsh_has_and_this_shell_has_not_is_refused_with_what_to_use() {
+    let cluster = cluster();
+    for (words, expected) in [
+        ("template list", "configure load update FILE"),
+        ("configure template apache", "load update FILE"),
+        ("configure rsctest a", "validate-all"),
+        ("site ticket grant t", "crm_ticket"),
+        ("script list", "crm -f FILE"),
+        ("history log", "events"),
+        ("options sort-elements no", "always sorted"),
+    ] {
+        let said = cluster.crm(words);
+        assert!(said.status == 1 && said.err.contains(expected), "{words}: {said:?}");
+    }
+    assert!(cluster.done("help Lifetime").contains("PT5M"));
+    assert!(cluster.done("help topics").contains("RuleExpressions"));
+    assert!(cluster.done("help move").contains("At the level resource:"));
+    assert!(cluster.done("resource move a node1 --help").starts_with("move | migrate ID"));
+}
+
+#[test]
+fn the_status_is_changed_to_see_what_the_cluster_would_do() {
+    let cluster = cluster();
+    let said = cluster.script(
+        "cibstatus\nnode node1 online\nnode node2 online\nquorum true\nop start b node2 success\nshow changed\norigin\n\
+         run\nsave status.xml\nload status.xml\norigin\n",
+    );
+    assert_eq!((said.status, said.err.as_str()), (0, ""), "{said:?}");
+    for part in
+        ["node node1 online\n", "op start b node2 0\n", "live\n", "Online: [ node1 node2 ]", "status.xml\n"]
+    {
+        assert!(said.out.contains(part), "{part}: {}", said.out);
+    }
+    assert!(!cluster.cib().contains("node_state"), "the cluster is as it was");
+    let said = cluster.script(
+        "cibstatus\nnode node1 online\nquorum true\nup\nconfigure\nprimitive n ocf:pacemaker:Dummy\nsimulate\nrefresh\n",
+    );
+    assert!(said.out.contains("Start n") || said.out.contains("n on node1"), "{said:?}");
+    for words in ["cibstatus node none online", "cibstatus node node1 gone", "cibstatus load none.xml"] {
+        assert_eq!(cluster.crm(words).status, 1, "{words}");
+    }
+}
+
+#[test]
+fn exit_statuses_are_those_of_crmsh() {
+    let cluster = cluster();
+    for (words, expected) in [
+        ("resource status a", 0),
+        ("resource status nothing", 1),
+        ("resource move a nowhere", 1),
+        ("node standby nowhere", 1),
+        ("configure show nothing", 1),
+        ("-f none.crm", 2),
+        ("-c", 2),
+        ("--nonsense", 2),
+    ] {
+        let said = cluster.crm(words);
+        assert_eq!(said.status, expected, "{words}: {said:?}");
+    }
+}
+
+/// Old configurations name options twice, and options that the schema does not have any more.
+#[test]
+fn an_old_configuration_is_stored_as_crmsh_stores_it_or_refused() {
+    let cluster = cluster();
+    cluster.done("configure property stonith-enabled=true batch-limit=1 stonith-enabled=false");
+    let cib = cluster.cib();
+    assert_eq!(cib.matches("name=\"stonith-enabled\"").count(), 1, "{cib}");
+    assert!(cib.contains("name=\"stonith-enabled\" value=\"false\""), "{cib}");
+    cluster.done("configure property crmd-transition-delay=0s");
+    let cib = cluster.cib();
+    assert!(cib.contains("name=\"transition-delay\" value=\"0s\"") && !cib.contains("crmd"), "{cib}");
+}

@@ -1,0 +1,139 @@
+//! The API as scripts use it: rights, the audit log, event streams and metrics.
+
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpStream;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::http::{Answer, ask};
+use super::{Console, JSON, eventually, hafen, settled};
+use crate::support::{Place, can_hold_a_lab, hosts, up};
+
+fn parsed(answer: &Answer) -> Value {
+    serde_json::from_str(&answer.body).unwrap_or_else(|_| panic!("{answer:?}"))
+}
+
+/// Previews a change and applies it.
+fn apply(console: &Console, session: &str, change: &Value) -> Answer {
+    let post = |path: &str, body: Value| {
+        console.ask(session, &format!("POST /api/v1/proposals/{path}"), &body.to_string())
+    };
+    let preview = post("consider", json!({ "proposals": [change] }));
+    assert_eq!(preview.status, 200, "{preview:?}");
+    post("apply", json!({ "proposals": [change], "seen": parsed(&preview)["seen"] }))
+}
+
+#[test]
+fn access_lists_hold_and_the_audit_log_says_who_did_what() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, hosts(2));
+    settled(&lab);
+    let dummy = |id: &str| {
+        format!(
+            r#"<primitive id="{id}" class="ocf" provider="pacemaker" type="Dummy"><instance_attributes id="{id}-i">
+               <nvpair id="{id}-p" name="fake" value="value-of-{id}"/></instance_attributes></primitive>"#
+        )
+    };
+    let resources = ["mine", "theirs"].map(dummy).concat();
+    let lists = r#"<acls><acl_role id="r"><acl_permission id="r1" kind="read" xpath="/cib"/>
+        <acl_permission id="r2" kind="deny" reference="theirs-p"/><acl_permission id="r3" kind="write" reference="mine"/></acl_role>
+        <acl_target id="demo"><role id="r"/></acl_target></acls>"#;
+    hafen(
+        &lab,
+        &format!(
+            "cibadmin -M -c -o configuration -X '<configuration><resources>{resources}</resources>{lists}</configuration>'"
+        ),
+    );
+    hafen(&lab, "crm_attribute -n enable-acl -v true");
+    settled(&lab);
+    let console = Console::start(&lab, "host1");
+    let session = console.session();
+    let read = |id: &str| console.ask(&session, &format!("GET /api/v1/resources/{id}"), "");
+    assert!(read("mine").body.contains("value-of-mine"));
+    let theirs = read("theirs");
+    assert!(theirs.status == 200 && !theirs.body.contains("value-of-theirs"), "{theirs:?}");
+
+    let stop = |id: &str| apply(&console, &session, &json!({ "change": "stop", "resource": id }));
+    let fence = console.ask(&session, "POST /api/v1/hosts/host2/fence", r#"{"typed":"host2","off":true}"#);
+    for refused in [stop("theirs"), fence] {
+        assert_eq!(refused.status, 403, "{refused:?}");
+    }
+    assert!(!hafen(&lab, "config show").contains("Stopped"));
+    let allowed = stop("mine");
+    assert_eq!(allowed.status, 200, "{allowed:?}");
+    eventually("a user who may not read events sees the change", || {
+        parsed(&console.ask(&session, "GET /api/v1/cluster", ""))["resources"]["mine"]["condition"] == "idle"
+    });
+    assert!(hafen(&lab, "config history").contains("demo: console at 127.0.0.1"));
+
+    let two_lines = json!({ "user": "x\naudit: root", "password": "guess" }).to_string();
+    assert_eq!(ask(console.address, "POST /api/v1/log-in", &[JSON], &two_lines).status, 401);
+    eventually("the last entry is written", || console.log().contains("log-in refused"));
+    let log = console.log();
+    for entry in ["logged in", "applied: Stop mine", "refused: demo may not"] {
+        assert!(log.contains(&format!("audit: demo at 127.0.0.1: {entry}")), "{entry}: {log}");
+    }
+    for absent in ["applied: Stop theirs", "audit: root", "guess", super::PASSWORD] {
+        assert!(!log.contains(absent), "{absent}: {log}");
+    }
+}
+
+/// The server-sent events that have an id: id, kind and data.
+fn events(
+    console: &Console,
+    session: &str,
+    last: Option<u64>,
+) -> impl Iterator<Item = (u64, String, String)> + use<> {
+    let mut stream = TcpStream::connect(console.address).expect("it listens");
+    stream.set_read_timeout(Some(Duration::from_secs(90))).expect("a time limit");
+    let last = last.map(|id| format!("last-event-id: {id}\r\n")).unwrap_or_default();
+    // HTTP/1.0 has no chunks to decode.
+    write!(stream, "GET /api/v1/cluster/live HTTP/1.0\r\ncookie: {session}\r\n{last}\r\n").expect("asked");
+    // Pulses never end: a missing event must not hang the test.
+    let mut lines = BufReader::new(stream).lines().map_while(Result::ok).take(500);
+    std::iter::from_fn(move || {
+        let id = lines.find_map(|line| line.strip_prefix("id: ")?.parse().ok())?;
+        Some((id, lines.next()?.replace("event: ", ""), lines.next()?))
+    })
+}
+
+#[test]
+fn events_resume_and_metrics_need_no_quorum() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, hosts(3));
+    settled(&lab);
+    let console = Console::start(&lab, "host1");
+    let session = console.session();
+    let mut stays = events(&console, &session, None);
+    let (first, kind, _) = stays.next().expect("an event");
+    assert_eq!(kind, "picture");
+    hafen(&lab, "crm configure primitive newcomer ocf:pacemaker:Dummy");
+    let mut missed = Vec::new();
+    while !missed.iter().any(|(_, _, data): &(_, _, String)| data.contains("newcomer")) {
+        missed.push(stays.next().expect("the change is sent"));
+    }
+    let resumed: Vec<_> = events(&console, &session, Some(first)).take(missed.len()).collect();
+    assert_eq!(resumed, missed, "a client that was away gets exactly what it missed");
+    let (_, kind, data) = events(&console, &session, Some(1)).next().expect("an event");
+    assert!(kind == "picture" && data.contains("newcomer"), "an unknown id starts over: {kind}");
+
+    settled(&lab);
+    let metrics = || ask(console.address, "GET /metrics", &[], "").body;
+    assert!(metrics().contains("\nhafen_quorate 1\n"), "{}", metrics());
+    for host in ["host2", "host3"] {
+        lab.power().off(host).expect("it is off");
+    }
+    eventually("quorum is lost", || metrics().contains("\nhafen_quorate 0\n"));
+    let text = metrics();
+    assert!(
+        text.contains("\nhafen_up 1\n") && text.contains("hafen_resource_info{resource=\"newcomer\""),
+        "{text}"
+    );
+}

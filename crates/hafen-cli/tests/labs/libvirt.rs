@@ -1,0 +1,166 @@
+//! `ocf:hafen:libvirt` with Debian's libvirt and QEMU. A scenario returns nothing where it is skipped.
+
+mod adopt;
+mod broken;
+mod channel;
+mod figures;
+mod guests;
+mod leases;
+mod life;
+
+use hafen_sys::Signal;
+
+#[test]
+fn a_guest_migrates_and_shuts_down() {
+    life::migrates_and_shuts_down();
+}
+
+#[test]
+fn a_guest_from_create_to_delete() {
+    guests::from_create_to_delete();
+}
+
+#[test]
+fn bad_guests_change_nothing() {
+    guests::bad_input_changes_nothing();
+}
+
+#[test]
+fn full_five_machines_join_a_cluster() {
+    guests::five_machines_join_a_cluster();
+}
+
+#[test]
+fn agent_killed_in_transfer() {
+    broken::agent_killed_in_transfer();
+}
+
+#[test]
+fn target_libvirtd_hangs_in_hand_over() {
+    broken::target_libvirtd_hangs();
+}
+
+#[test]
+fn full_figures_of_pause_and_recovery() {
+    figures::pause_and_recovery();
+}
+
+#[test]
+fn full_figures_of_monitors() {
+    figures::cost_of_monitors();
+}
+
+#[test]
+fn full_channel_admits_only_the_clusters_hosts() {
+    channel::admits_only_the_clusters_hosts();
+}
+
+#[test]
+fn full_channel_follows_a_removal_and_a_renewal() {
+    channel::follows_a_removal_and_a_renewal();
+}
+
+#[test]
+fn full_channel_restarts_no_libvirtd_in_a_migration() {
+    channel::restarts_no_libvirtd_in_a_migration();
+}
+
+#[test]
+fn full_channel_is_checked_and_repaired() {
+    channel::is_checked_and_repaired();
+}
+
+#[test]
+fn full_leases_on_a_file() {
+    leases::on_a_file();
+}
+
+#[test]
+fn full_leases_on_a_block_device_of_a_host_that_joined_later() {
+    leases::on_a_block_device_of_a_host_that_joined_later();
+}
+
+#[test]
+fn full_adopt_a_running_guest() {
+    adopt::a_running_guest();
+}
+
+#[test]
+fn full_adopt_from_a_template_in_a_group_killed_again_and_again() {
+    adopt::from_a_template_in_a_group_killed_again_and_again();
+}
+
+#[test]
+fn full_adopt_a_guest_that_the_new_agent_misses_is_not_started_again() {
+    adopt::a_guest_that_the_new_agent_misses_is_not_started_again();
+}
+
+#[test]
+fn full_target_libvirtd_hangs_for_ever() {
+    broken::target_libvirtd_hangs_for_ever();
+}
+
+#[test]
+fn full_network_cut_in_transfer() {
+    broken::network_cut_in_transfer();
+}
+
+#[test]
+fn full_target_power_in_transfer() {
+    broken::target_power_in_transfer();
+}
+
+#[test]
+fn full_source_power_in_transfer() {
+    broken::source_power_in_transfer();
+}
+
+#[test]
+fn full_agent_killed_after_hand_over() {
+    broken::agent_killed_after_hand_over();
+}
+
+#[test]
+fn full_target_qemu_killed_in_transfer() {
+    broken::killed_in_transfer("host2", "guest=vm1,");
+}
+
+#[test]
+fn full_target_libvirtd_killed_in_transfer() {
+    broken::killed_in_transfer("host2", "libvirtd");
+}
+
+#[test]
+fn full_source_libvirtd_killed_in_transfer() {
+    broken::killed_in_transfer("host1", "libvirtd");
+}
+
+#[test]
+fn full_source_libvirtd_killed_in_hand_over() {
+    broken::source_libvirtd_killed_in_hand_over(false);
+}
+
+#[test]
+fn full_source_libvirtd_killed_then_target_power() {
+    broken::source_libvirtd_killed_in_hand_over(true);
+}
+
+#[test]
+fn full_a_dead_libvirtd_harms_no_guest() {
+    life::without_libvirtd(Signal::KILL);
+}
+
+#[test]
+fn full_a_hanging_libvirtd_harms_no_guest() {
+    life::without_libvirtd(Signal::STOP);
+}
+
+#[test]
+fn full_a_guest_crashes_and_ignores_the_button() {
+    life::crashes_and_ignores_the_button();
+}
+
+#[test]
+fn full_a_guest_that_cannot_be_killed_has_its_host_fenced() {
+    life::cannot_be_killed();
+}

@@ -1,0 +1,100 @@
+//! A guest's start, moves and stop, with libvirtd and without.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use hafen_sys::Signal;
+
+use crate::stand::{Stand, until};
+
+fn clean_shutdowns(stand: &Stand) -> usize {
+    let serial = fs::read(stand.lab.layout().guest_serial("vm1")).expect("read");
+    String::from_utf8_lossy(&serial).matches("BYE name=vm1").count()
+}
+
+fn stop(stand: &Stand, host: &str) {
+    stand.run(host, "hafen vm stop vm1");
+    until("it has stopped", || {
+        stand.status(host).resources.iter().any(|one| one.id == "vm1" && one.hosts.is_empty())
+    });
+    assert_eq!(stand.processes(host, &["guest=vm1,"]), Vec::<u32>::new());
+    assert_eq!(stand.status(host).fencings, Vec::<String>::new());
+}
+
+pub(crate) fn migrates_and_shuts_down() -> Option<()> {
+    let stand = Stand::with_guest("migration_downtime=500")?;
+    stand.run("host1", "hafen vm migrate vm1 host2");
+    stand.runs_on("host2", 1);
+    // A guest that a user has paused stays paused.
+    stand.run("host2", "virsh suspend vm1 && hafen vm migrate vm1 host1 && hafen crm_resource --wait");
+    assert_eq!(stand.state("host1"), "paused (user)");
+    stand.run("host1", "virsh resume vm1");
+    stand.runs_on("host1", 1);
+    fs::remove_file(stand.lab.layout().shared().join("vm1.xml")).expect("removed");
+    stop(&stand, "host1");
+    assert_eq!((clean_shutdowns(&stand), stand.status("host1").failures), (1, Vec::new()));
+    Some(())
+}
+
+/// libvirtd is restarted once; after that the guest is monitored and stopped without it.
+pub(crate) fn without_libvirtd(signal: Signal) -> Option<()> {
+    let stand = Stand::with_guest("")?;
+    let first = stand.processes("host1", &["libvirtd"]);
+    stand.signal("host1", &["libvirtd"], signal);
+    until("it is restarted", || {
+        stand.processes("host1", &["libvirtd"]) != first && stand.state("host1").starts_with("running")
+    });
+    stand.runs_on("host1", 1);
+    stand.signal("host1", &["libvirtd"], signal);
+    until("it is shown", || stand.status("host1").failures.concat().contains("less than 5 minutes ago"));
+    stand.runs_on("host1", 1);
+    stand.run("host1", "hafen crm resource refresh vm1");
+    stand.runs_on("host1", 1);
+    stop(&stand, "host1");
+    // A libvirtd that hangs holds QEMU's only monitor.
+    assert_eq!(clean_shutdowns(&stand), usize::from(signal == Signal::KILL));
+    Some(())
+}
+
+pub(crate) fn crashes_and_ignores_the_button() -> Option<()> {
+    let stand = Stand::cluster(2)?;
+    let config = stand.define(1, |xml| xml.replace("quiet", "quiet hafen.ignore_button=1"));
+    stand.run("host2", &format!("virsh define {config} && virsh autostart vm1"));
+    stand.add(1, &config, "shutdown_timeout=3s");
+    stand.runs_on("host1", 1);
+    assert_eq!(stand.run("host2", "virsh list --all --autostart --name"), "");
+    stand.signal("host1", &["guest=vm1,"], Signal::KILL);
+    stand.runs_on("host1", 2);
+    stop(&stand, "host1");
+    assert_eq!(clean_shutdowns(&stand), 0);
+    Some(())
+}
+
+/// A cgroup of the first version, in which a frozen process survives SIGKILL like one that waits for lost storage.
+struct Freezer(PathBuf);
+
+impl Drop for Freezer {
+    fn drop(&mut self) {
+        let _ = fs::write(self.0.join("freezer.state"), "THAWED");
+        for pid in fs::read_to_string(self.0.join("cgroup.procs")).unwrap_or_default().lines() {
+            let _ = fs::write(self.0.join("../cgroup.procs"), pid);
+        }
+        until("the cgroup is removed", || fs::remove_dir(&self.0).is_ok());
+    }
+}
+
+pub(crate) fn cannot_be_killed() -> Option<()> {
+    let stand = Stand::with_guest("force_stop=true")?;
+    let folder = Path::new("/sys/fs/cgroup/freezer").join(format!("hafen-test-{}", std::process::id()));
+    fs::create_dir(&folder)
+        .inspect_err(|error| hafen_testing::skip(format!("no freezer of cgroup v1: {error}")))
+        .ok()?;
+    let freezer = Freezer(folder);
+    fs::write(freezer.0.join("cgroup.procs"), stand.processes("host1", &["guest=vm1,"])[0].to_string())
+        .expect("moved");
+    fs::write(freezer.0.join("freezer.state"), "FROZEN").expect("frozen");
+    stand.run("host2", "hafen vm stop vm1");
+    until("host1 is being fenced", || stand.run("host2", "hafen events").contains("fences host1"));
+    assert!(stand.run("host2", "hafen events").contains("does not end after SIGKILL"));
+    Some(())
+}

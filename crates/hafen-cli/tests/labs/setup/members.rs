@@ -1,0 +1,430 @@
+//! Hosts that come and go while others are off, and commands that are killed: afterwards it is right what runs.
+
+use hafen_lab::Lab;
+
+use super::{bare, does, invited, join_line, refuses, said, set_up, settled, settled_on, until};
+use crate::support::{Place, can_hold_a_lab, shell, up};
+
+/// The hosts that Corosync runs with on a host, as their names.
+fn corosync_runs_with(lab: &Lab, host: &str) -> String {
+    let names = "corosync-cmapctl -b nodelist.node. | sed -n 's/.*\\.name (str) = //p' | sort | tr '\\n' ' '";
+    shell(lab, host, names)
+}
+
+/// The hosts that a daemon counts.
+fn daemon_counts(lab: &Lab, host: &str) -> String {
+    shell(lab, host, "hafen quorum | sed -n 's/^  \\(host[0-9]*\\) .*/\\1/p' | sort | tr '\\n' ' '")
+}
+
+/// Cuts the power, and has a human say that it is off: there is no fence device.
+fn off_for_good(lab: &Lab, at: &str, hosts: &[&str]) {
+    for host in hosts {
+        lab.power().off(host).expect("off");
+    }
+    for host in hosts {
+        until(&format!("{host} is missed"), || {
+            shell(lab, at, "hafen status").contains(&format!("{host}     unclean"))
+        });
+        does(lab, at, &format!("hafen fence confirm {host} --yes-host {host}"));
+        until(&format!("{host} is off"), || {
+            shell(lab, at, "hafen status").contains(&format!("{host}     offline"))
+        });
+    }
+}
+
+const REMOVED: &str =
+    "This host was removed from the cluster: run `hafen leave` here first, then `hafen join";
+
+pub(crate) fn dead_hosts_keep_the_living_from_nothing() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, bare(5));
+    set_up(&lab, 3);
+    // One of three is dead: a fourth one joins all the same, and the quorum stays.
+    off_for_good(&lab, "host1", &["host3"]);
+    does(&lab, "host4", &invited(&lab, "host1"));
+    settled_on(&lab, &["host1", "host2", "host4"]);
+    assert!(shell(&lab, "host4", "corosync-quorumtool -s").contains("Total votes:      3"), "it has a vote");
+    // Back again, the dead one takes over what was changed, by itself.
+    lab.power().on("host3").expect("on");
+    settled(&lab, 4);
+    does(&lab, "host5", &invited(&lab, "host3"));
+    settled(&lab, 5);
+    off_for_good(&lab, "host1", &["host4", "host5"]);
+    does(&lab, "host1", "hafen remove host4 host5");
+    for host in ["host1", "host2", "host3"] {
+        assert_eq!(corosync_runs_with(&lab, host), "host1 host2 host3");
+        assert_eq!(daemon_counts(&lab, host), "host1 host2 host3");
+    }
+    // A removed host learns that it is one.
+    lab.power().on("host4").expect("on");
+    until("host4 knows that it was removed", || shell(&lab, "host4", "hafen status").contains("was removed"));
+    let check = said(&lab, "host4", "hafen check 2>/dev/null");
+    let check = check.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(check.contains(REMOVED) && !check.contains("5405"), "{check}");
+    let line = invited(&lab, "host2");
+    refuses(&lab, "host4", &line, &[REMOVED]);
+    does(&lab, "host4", "hafen leave");
+    does(&lab, "host4", &line);
+    settled_on(&lab, &["host1", "host2", "host3", "host4"]);
+}
+
+#[test]
+fn the_last_of_three_goes_on_by_an_operators_word() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, bare(3));
+    set_up(&lab, 3);
+    for host in ["host1", "host2"] {
+        lab.power().off(host).expect("off");
+    }
+    until("there is no quorum", || shell(&lab, "host3", "hafen status").contains("WITHOUT QUORUM"));
+    refuses(&lab, "host3", "hafen remove host1 host2", &["host1"]);
+    let word = |host: &str| format!("hafen quorum proceed-without {host} --yes-host {host}");
+    refuses(
+        &lab,
+        "host3",
+        &word("host1"),
+        &["still has no quorum: host2 is missing", "proceed-without host2"],
+    );
+    does(&lab, "host3", &word("host2"));
+    assert!(shell(&lab, "host3", "hafen status").contains(", quorate"));
+    does(&lab, "host3", "hafen remove host1 host2");
+    assert_eq!(corosync_runs_with(&lab, "host3"), "host3");
+    settled_on(&lab, &["host3"]);
+    // Switched on again, the two have the old majority. Each of them can leave, and come back as a new host.
+    for host in ["host1", "host2"] {
+        lab.power().on(host).expect("on");
+    }
+    for host in ["host1", "host2"] {
+        until(&format!("{host} learns it"), || shell(&lab, host, "hafen status").contains("was removed"));
+    }
+    for host in ["host1", "host2"] {
+        does(&lab, host, "hafen leave");
+        does(&lab, host, &invited(&lab, "host3"));
+    }
+    settled(&lab, 3);
+}
+
+/// The third host is in the list of hosts, and does not run yet.
+#[test]
+fn a_host_may_be_lost_while_another_joins() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, bare(3));
+    set_up(&lab, 2);
+    let line = invited(&lab, "host1");
+    let is_listed = || shell(&lab, "host1", "cat /etc/corosync/corosync.conf").contains("name: host3");
+    for ms in (40..2000).step_by(20) {
+        killed(&lab, "host3", &format!("sh -c '{line}'"), ms);
+        if is_listed() {
+            break;
+        }
+    }
+    assert!(is_listed());
+    lab.power().off("host2").expect("off");
+    until("host2 is missed", || {
+        let status = shell(&lab, "host1", "hafen status");
+        assert!(!status.contains("WITHOUT QUORUM"), "{status}");
+        status.contains("host2     unclean")
+    });
+    does(&lab, "host1", "hafen fence confirm host2 --yes-host host2");
+    // What is changed before it is there, it takes over. The change that took it in may still wait for host2.
+    until("the timings are changed", || {
+        said(&lab, "host1", "hafen quorum tune --detection 4700 --apply").ends_with("exit 0")
+    });
+    does(&lab, "host3", &line);
+    settled_on(&lab, &["host1", "host3"]);
+    lab.power().on("host2").expect("on");
+    settled(&lab, 3);
+    assert!(shell(&lab, "host1", "corosync-quorumtool -s").contains("Total votes:      3"));
+}
+
+/// Types a command at a terminal, with an answer to what it asks.
+fn typed(lab: &Lab, host: &str, command: &str, answer: &str) -> String {
+    shell(lab, host, &format!("echo {answer} | script -qfec '{command}' /dev/null"))
+}
+
+#[test]
+fn who_sits_at_the_terminal_is_asked_and_told() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, bare(2));
+    set_up(&lab, 2);
+    let switch = place.layout().power_socket().display().to_string();
+    // A device counts once it answers.
+    let wrong = "hafen fence add fence_hafen_lab switch=/run/nowhere.sock";
+    refuses(&lab, "host1", wrong, &["does not answer", "Nothing was changed", "--force"]);
+    assert!(!shell(&lab, "host1", "hafen config show").contains("nowhere"));
+    does(&lab, "host1", &format!("hafen fence add fence_hafen_lab switch={switch}"));
+    does(&lab, "host1", "hafen crm configure primitive d ocf:pacemaker:Dummy");
+    settled(&lab, 2);
+    let status = shell(&lab, "host1", "hafen status | grep ' d '");
+    let host = if status.contains("host1") { "host1" } else { "host2" };
+    let said = typed(&lab, host, "hafen leave", "n");
+    for part in ["! Move", "out of the cluster 'web'. Go on? (y/n)", "nothing was changed"] {
+        assert!(said.contains(part), "{part} is not in {said}");
+    }
+    settled(&lab, 2);
+    assert!(typed(&lab, host, "hafen leave", "y").contains("has left the cluster 'web'"));
+    let status = said_by_status(&lab, host);
+    assert!(status.contains("This host is in no cluster"), "{status}");
+    // As it is while the services are stopped and the files still there.
+    shell(&lab, host, "mkdir -p /run/hafen; touch /run/hafen/leaving");
+    let status = said_by_status(&lab, host);
+    assert!(status.contains("`hafen leave` has not ended") && status.contains("run it again"), "{status}");
+}
+
+fn said_by_status(lab: &Lab, host: &str) -> String {
+    said(lab, host, "hafen status")
+}
+
+/// When commands are killed, in milliseconds after their start.
+const MOMENTS_MS: [u32; 10] = [20, 40, 60, 80, 110, 150, 200, 300, 500, 900];
+
+fn killed(lab: &Lab, host: &str, command: &str, ms: u32) {
+    let seconds = f64::from(ms) / 1000.0;
+    shell(lab, host, &format!("timeout -s KILL {seconds} {command} >/dev/null 2>&1"));
+}
+
+/// The first two hosts run without the third one.
+fn is_gone(lab: &Lab, ms: u32) {
+    for host in ["host1", "host2"] {
+        assert_eq!(corosync_runs_with(lab, host), "host1 host2", "killed after {ms} ms: {host}");
+        assert_eq!(daemon_counts(lab, host), "host1 host2", "killed after {ms} ms: {host}");
+    }
+}
+
+pub(crate) fn a_remove_that_was_killed_is_completed_in_what_runs() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, bare(3));
+    set_up(&lab, 3);
+    for ms in MOMENTS_MS {
+        does(&lab, "host3", "/usr/bin/lab-service stop hafen && /usr/bin/lab-service stop corosync");
+        until("host3 is off", || shell(&lab, "host1", "hafen status").contains("host3     offline"));
+        killed(&lab, "host1", "hafen remove host3", ms);
+        does(&lab, "host1", "hafen remove host3");
+        is_gone(&lab, ms);
+        does(&lab, "host3", "hafen leave");
+        does(&lab, "host3", &invited(&lab, "host1"));
+        settled(&lab, 3);
+    }
+}
+
+pub(crate) fn a_leave_that_was_killed_is_completed_in_what_runs() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, bare(3));
+    set_up(&lab, 3);
+    for ms in MOMENTS_MS {
+        killed(&lab, "host3", "hafen leave", ms);
+        does(&lab, "host3", "hafen leave");
+        is_gone(&lab, ms);
+        does(&lab, "host3", &invited(&lab, "host2"));
+        settled(&lab, 3);
+    }
+}
+
+/// After a command was killed: its host runs, or says which command to run again.
+fn knows_what_to_do(lab: &Lab, host: &str, ms: u32) {
+    let status = said(lab, host, "hafen status");
+    let known = ["Cluster ", "run it again", "in no cluster", "no daemon answers"];
+    assert!(known.iter().any(|words| status.contains(words)), "killed after {ms} ms: {status}");
+    if shell(lab, host, "ls /etc/hafen").contains("pending") {
+        assert!(!status.contains("os error"), "killed after {ms} ms: {status}");
+    }
+}
+
+#[test]
+fn an_init_that_was_killed_is_completed() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, bare(1));
+    for ms in MOMENTS_MS {
+        let init = "hafen init --name web --bind 10.77.0.0/24";
+        killed(&lab, "host1", init, ms);
+        knows_what_to_do(&lab, "host1", ms);
+        join_line(&does(&lab, "host1", init));
+        settled(&lab, 1);
+        assert_eq!(corosync_runs_with(&lab, "host1"), "host1", "killed after {ms} ms");
+        does(&lab, "host1", "hafen leave --last");
+    }
+}
+
+#[test]
+fn a_join_that_was_killed_is_completed_in_what_runs() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, bare(3));
+    set_up(&lab, 2);
+    for ms in MOMENTS_MS {
+        let line = invited(&lab, "host2");
+        killed(&lab, "host3", &format!("sh -c '{line}'"), ms);
+        knows_what_to_do(&lab, "host3", ms);
+        does(&lab, "host3", &line);
+        settled(&lab, 3);
+        for host in ["host1", "host2", "host3"] {
+            assert_eq!(corosync_runs_with(&lab, host), "host1 host2 host3", "killed after {ms} ms: {host}");
+            let votes = shell(&lab, host, "corosync-quorumtool -s");
+            assert!(votes.contains("Total votes:      3"), "killed after {ms} ms: {host}: {votes}");
+        }
+        does(&lab, "host3", "hafen leave");
+    }
+}
+
+#[test]
+fn a_push_that_was_killed_is_completed_in_what_runs() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, bare(3));
+    set_up(&lab, 3);
+    let conf = "/etc/corosync/corosync.conf";
+    does(&lab, "host1", "hafen files add /etc/drbd.conf");
+    for (ms, number) in MOMENTS_MS.into_iter().zip(11..) {
+        let edit =
+            format!("sed -i 's/\\(loss_const:\\) .*/\\1 {number}/' {conf}; echo {number} >/etc/drbd.conf");
+        shell(&lab, "host1", &edit);
+        killed(&lab, "host1", "hafen files push", ms);
+        does(&lab, "host1", "hafen files push");
+        for host in ["host1", "host2", "host3"] {
+            let runs = "corosync-cmapctl -g totem.token_retransmits_before_loss_const; cat /etc/drbd.conf";
+            let runs = shell(&lab, host, runs);
+            assert_eq!(runs.matches(&number.to_string()).count(), 2, "killed after {ms} ms: {host}: {runs}");
+        }
+        does(&lab, "host2", "hafen files");
+    }
+    settled(&lab, 3);
+}
+
+#[test]
+fn who_has_left_is_forgotten_when_that_is_said() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, bare(3));
+    set_up(&lab, 3);
+    does(&lab, "host2", "hafen leave");
+    for host in ["host1", "host3"] {
+        lab.power().off(host).expect("off");
+    }
+    for host in ["host1", "host3"] {
+        lab.power().on(host).expect("on");
+    }
+    settled_on(&lab, &["host1", "host3"]);
+    for host in ["host1", "host3"] {
+        assert_eq!(daemon_counts(&lab, host), "host1 host3");
+        let events = shell(&lab, host, "hafen events");
+        assert!(!events.contains("host2 is unclean"), "{events}");
+    }
+}
+
+#[test]
+fn files_are_looked_at_before_they_leave() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, bare(3));
+    set_up(&lab, 3);
+    let conf = "/etc/corosync/corosync.conf";
+    let edit = |from: &str, to: &str| shell(&lab, "host1", &format!("sed -i 's/{from}/{to}/' {conf}"));
+    edit("ring0_addr: 10.77.0.3", "ring0_addr: 10.77.0.33");
+    refuses(&lab, "host1", "hafen files push", &["host3 has the address 10.77.0.33", "Nothing was sent"]);
+    assert!(!shell(&lab, "host2", &format!("cat {conf}")).contains("10.77.0.33"));
+    edit("10.77.0.33", "10.77.0.3");
+    edit("nodeid: 2", "nodeid: 2\\n\\t\\tquorum_votes: 1");
+    does(&lab, "host1", "hafen files push");
+    let version = "corosync-cmapctl -g totem.config_version";
+    assert_eq!(shell(&lab, "host3", version), shell(&lab, "host1", version));
+    assert!(does(&lab, "host1", "hafen files").contains(&format!("same      {conf}")));
+    // A new file is known to all hosts at once.
+    shell(&lab, "host1", "echo x >/etc/drbd.conf");
+    does(&lab, "host1", "hafen files add /etc/drbd.conf");
+    assert!(said(&lab, "host1", "hafen files diff").contains("-x"));
+    does(&lab, "host1", "hafen files push");
+    assert_eq!(shell(&lab, "host3", "cat /etc/drbd.conf"), "x");
+}
+
+#[test]
+fn the_shell_removes_hosts_as_hafen_does() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, bare(4));
+    set_up(&lab, 4);
+    for (host, command) in
+        [("host4", "hafen crm cluster remove host4 --yes"), ("host3", "hafen crm node delete host3")]
+    {
+        refuses(&lab, "host1", command, &["runs", "hafen leave"]);
+        does(&lab, host, "/usr/bin/lab-service stop hafen && /usr/bin/lab-service stop corosync");
+        until("it is off", || shell(&lab, "host1", "hafen status").contains(&format!("{host}     offline")));
+        does(&lab, "host1", command);
+        assert!(
+            !corosync_runs_with(&lab, "host2").contains(host) && !daemon_counts(&lab, "host2").contains(host)
+        );
+    }
+}
+
+#[test]
+fn what_is_asked_for_is_used_or_named() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, bare(3));
+    // Interrupted with one link, then begun with two.
+    for ms in ["0.04", "0.1", "0.3"] {
+        shell(&lab, "host1", &format!("timeout -s KILL {ms} hafen init --bind 10.77.0.0/24 >/dev/null 2>&1"));
+    }
+    let begun = does(&lab, "host1", "hafen init --bind 10.77.0.0/24 --link 10.77.1.0/24");
+    let second = shell(&lab, "host1", "grep ring1_addr /etc/corosync/corosync.conf");
+    assert!(!second.is_empty() || begun.contains("not used: --link 10.77.1.0/24"), "{begun}");
+    does(&lab, "host1", "hafen leave --last");
+    let line = join_line(&does(&lab, "host1", "hafen init --bind 10.77.0.0/24"));
+    let again = does(&lab, "host1", "hafen init --bind 10.77.0.0/24 --link 10.77.1.0/24 --detection 5000");
+    for part in ["not used: --link 10.77.1.0/24", "hafen link add 10.77.1.0/24", "not used: --detection 5000"]
+    {
+        assert!(again.contains(part), "{part} is not in {again}");
+    }
+    assert!(!again.contains("not used: --bind"), "{again}");
+    let joined = does(&lab, "host2", &line);
+    assert!(
+        joined.contains("fast enough") && joined.contains("The next host: run 'hafen token'"),
+        "{joined}"
+    );
+    refuses(&lab, "host3", &line, &["used already, by host2", "Run 'hafen token' on a host of the cluster"]);
+    refuses(
+        &lab,
+        "host3",
+        &line.replace("join host1", "join hots1"),
+        &["'hots1' does not resolve", "spelled"],
+    );
+    assert!(does(&lab, "host2", "hafen link add 10.77.1.0/24").contains("host1 10.77.1.1, host2 10.77.1.2"));
+    until("both links are connected", || {
+        shell(&lab, "host1", "corosync-cfgtool -n | grep -c 'enabled connected'") == "2"
+    });
+    let status = said(&lab, "host3", "hafen status");
+    assert!(status.contains("This host is in no cluster") && status.contains("hafen init"), "{status}");
+    settled(&lab, 2);
+}

@@ -1,0 +1,195 @@
+//! Remote nodes and guest nodes with real processes. A log that all machines share tells what started where.
+
+use hafen_lab::Lab;
+use serde_json::Value;
+
+use super::{bare, does, join_line, refuses, said, set_up, until};
+use crate::support::{Place, can_hold_a_lab, shell, up};
+
+/// A service that notes in the lab's folder when it starts. Its state is gone with the node's power.
+const SERVICE: &str = r#"#!/bin/sh
+state=/run/$OCF_RESOURCE_INSTANCE.runs
+case $1 in
+  meta-data) echo '<resource-agent name="service"><version>1.0</version><parameters><parameter name="word"/></parameters><actions/></resource-agent>' ;;
+  start) echo "$(hostname) $OCF_RESKEY_word" >>LOG; touch $state; attrd_updater -n serves -U "$(crm_node -n)" ;;
+  stop) rm -f $state ;;
+  monitor) [ -e $state ] || exit 7 ;;
+esac
+"#;
+
+/// A "virtual machine": the lab's machine host3.
+const MACHINE: &str = r#"#!/bin/sh
+power() { printf 'action=%s\nplug=host3\nswitch=SWITCH\n' $1 | hafen ocf fence_hafen_lab ''; }
+case $1 in
+  meta-data) echo '<resource-agent name="machine"><version>1.0</version><parameters/><actions/></resource-agent>' ;;
+  start) power on && touch /run/machine.runs ;;
+  stop) [ ! -e /run/machine.runs ] || { power off && rm /run/machine.runs; } ;;
+  monitor) [ -e /run/machine.runs ] || exit 7 ;;
+esac
+"#;
+
+struct Stand<'l> {
+    lab: &'l Lab,
+    log: std::path::PathBuf,
+}
+
+impl<'l> Stand<'l> {
+    /// A cluster of the first hosts with a fence device, and the agents on all machines.
+    fn new(lab: &'l Lab, place: &Place, hosts: u32) -> Self {
+        set_up(lab, hosts);
+        let switch = place.layout().power_socket();
+        let log = switch.with_file_name("starts");
+        let switch = switch.display().to_string();
+        does(lab, "host1", &format!("hafen fence add fence_hafen_lab switch={switch} --force"));
+        for (name, text) in [("service", SERVICE), ("machine", MACHINE)] {
+            let text = text.replace("LOG", &log.display().to_string()).replace("SWITCH", &switch);
+            let file = log.with_file_name(name);
+            std::fs::write(&file, text).expect("written");
+            for host in 1..=hosts + 1 {
+                let install = format!("install -D {} /usr/lib/ocf/resource.d/test/{name}", file.display());
+                does(lab, &format!("host{host}"), &install);
+            }
+        }
+        Self { lab, log }
+    }
+
+    fn starts(&self) -> Vec<String> {
+        std::fs::read_to_string(&self.log).unwrap_or_default().lines().map(str::to_owned).collect()
+    }
+
+    fn status(&self, at: &str) -> Value {
+        serde_json::from_str(&shell(self.lab, at, "hafen status --json 2>/dev/null")).unwrap_or_default()
+    }
+
+    /// Waits until the cluster is settled, with the node in a state and `web` at a place.
+    fn until(&self, at: &str, state: &str, web: impl Fn(&str) -> bool) -> Value {
+        let mut status = Value::Null;
+        let waited = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
+            until(&format!("the node is {state}"), || {
+                status = self.status(at);
+                let resources = status["resources"].as_array().into_iter().flatten();
+                let mut running = resources.filter(|one| one["id"] == "web" && one["state"] == "running");
+                let place = running.next().and_then(|one| one["hosts"][0].as_str()).unwrap_or_default();
+                status["remote_nodes"][0]["state"] == state && status["waiting_for"].is_null() && web(place)
+            });
+        }));
+        assert!(waited.is_ok(), "{}", shell(self.lab, at, "hafen status; hafen events | tail -60"));
+        status
+    }
+
+    /// What a host is told that was connected earlier, and has an operation left.
+    fn start_in_another_session(&self) -> String {
+        let certificate = shell(self.lab, "host1", "crm_attribute -N host4 -n hafen-remote -G -q");
+        let order = serde_json::json!({
+            "host": 1, "place": "host4", "resource": "late", "class": "ocf", "provider": "test", "type": "service", "task": "start",
+            "interval_ms": 0, "timeout_ms": 5000, "operation_key": "late_start_0", "transition_key": "1:1:0:earlier", "parameters": {},
+            "meta": {"hafen_server": "10.77.0.4", "hafen_port": "3121", "hafen_certificate": certificate, "hafen_session": "earlier"},
+            "ordered_at": 0,
+        });
+        said(
+            self.lab,
+            "host1",
+            &format!("OCF_RESKEY_CRM_meta_hafen_order='{order}' hafen ocf remote-call start"),
+        )
+    }
+
+    fn add_web(&self, node: &str) {
+        let text = format!(
+            "primitive web ocf:test:service params word=\"a b\" op monitor interval=1s timeout=5s\\nlocation there web 100: {node}\\n"
+        );
+        does(self.lab, "host1", &format!("printf '{text}' | hafen crm configure load update -"));
+    }
+}
+
+fn remote_line(lab: &Lab) -> String {
+    join_line(&does(lab, "host1", "hafen token --remote"))
+}
+
+#[test]
+fn a_remote_node_runs_a_service_once_whatever_dies() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, bare(4));
+    let stand = Stand::new(&lab, &place, 3);
+    let line = remote_line(&lab);
+    refuses(&lab, "host4", line.trim_end_matches(" --remote"), &["the token is for a remote node"]);
+    refuses(&lab, "host4", &format!("{line} --name host2"), &["a host has that name"]);
+    assert!(does(&lab, "host4", &line).contains("It is in standby"));
+    assert_eq!(shell(&lab, "host4", "ls /etc/hafen/pki/ca-key.pem /etc/corosync/authkey 2>/dev/null"), "");
+    stand.until("host1", "standby", str::is_empty);
+    does(&lab, "host1", "hafen node online host4");
+    stand.add_web("host4");
+    let on_node = |place: &str| place == "host4";
+    let status = stand.until("host1", "online", on_node);
+    assert!(does(&lab, "host2", "attrd_updater -Q -n serves -N host4").contains(r#"value="host4""#));
+    assert!(does(&lab, "host2", "crm_mon -1").contains("RemoteOnline: [ host4 ]"));
+    refuses(&lab, "host4", "crm_attribute -n maintenance-mode -v true", &["may only read"]);
+    refuses(&lab, "host1", "hafen remove host4", &["may run resources"]);
+    refuses(&lab, "host1", "hafen crm node delete host4", &["hafen remove host4"]);
+    refuses(&lab, "host4", "hafen token", &["is a remote node"]);
+    assert!(said(&lab, "host4", "hafen check").contains("is a remote node"));
+
+    assert!(stand.start_in_another_session().contains("another host has connected to it"));
+
+    // None of this disturbs the service: its daemon is killed, the certificates are renewed, the connected host dies.
+    does(&lab, "host4", "pkill -KILL -f '^/usr/bin/hafen remote$'");
+    does(&lab, "host1", "hafen pki renew");
+    let holder = status["remote_nodes"][0]["host"].as_str().expect("a host");
+    let at = if holder == "host1" { "host2" } else { "host1" };
+    lab.power().off(holder).expect("off");
+    until("another host is connected", || {
+        stand.status(at)["remote_nodes"][0]["host"].as_str().is_some_and(|host| host != holder)
+    });
+    stand.until(at, "online", on_node);
+    assert_eq!(stand.starts(), ["host4 a b"]);
+
+    // Cut off, it goes on running the service: that starts elsewhere only after the fencing.
+    does(&lab, at, "crm_attribute -n stonith-action -v off");
+    does(&lab, "host4", "ip -o link | cut -d: -f2 | cut -d@ -f1 | grep eth | xargs -I{} ip link set {} down");
+    until("it starts elsewhere", || stand.starts().len() == 2);
+    assert!(does(&lab, at, "hafen fence history host4").contains("succeeded"));
+    let on_host = |place: &str| !place.is_empty() && place != "host4";
+    stand.until(at, "offline", on_host);
+
+    // It comes back by itself, and leaves in good order.
+    lab.power().on("host4").expect("on");
+    stand.until(at, "online", on_node);
+    does(&lab, "host4", "hafen leave");
+    stand.until(at, "offline", on_host);
+    does(&lab, at, "hafen remove host4");
+    assert!(!does(&lab, at, "hafen config show").contains("type=\"remote\""));
+    until("nothing speaks of it", || {
+        !shell(&lab, at, "hafen crm_resource --wait; hafen status").contains("left alone")
+    });
+    assert_eq!(stand.starts().len(), 4, "{:?}", stand.starts());
+}
+
+#[test]
+fn a_guest_node_that_does_not_answer_is_restarted_with_its_machine() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, bare(3));
+    let stand = Stand::new(&lab, &place, 2);
+    does(
+        &lab,
+        "host1",
+        "hafen crm configure primitive vm ocf:test:machine meta remote-node=inner remote-addr=10.77.0.3",
+    );
+    until("it is left alone", || shell(&lab, "host1", "hafen status").contains("inner is left alone"));
+    assert!(
+        does(&lab, "host3", &format!("{} --name inner", remote_line(&lab))).contains("inner is a guest node")
+    );
+    stand.until("host1", "online", str::is_empty);
+    stand.add_web("inner");
+    stand.until("host1", "online", |place| place == "inner");
+    assert!(does(&lab, "host2", "crm_mon -1").contains("GuestOnline: [ inner ]"));
+    does(&lab, "host3", "touch /run/first-boot; pkill -STOP -f '^/usr/bin/hafen remote$'");
+    until("it starts again", || stand.starts().len() == 2);
+    stand.until("host1", "online", |place| place == "inner");
+    assert_eq!(shell(&lab, "host3", "ls /run/first-boot 2>/dev/null"), "");
+    assert_eq!(stand.starts(), ["host3 a b"; 2]);
+}

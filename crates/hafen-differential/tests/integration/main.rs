@@ -1,0 +1,8 @@
+//! The generator of CIBs, the comparison with Pacemaker's tools, and the cost of planning.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests of a shell")]
+
+mod cases;
+mod generator;
+mod instructions;
+mod oracle;
+mod schema;

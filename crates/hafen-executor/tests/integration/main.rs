@@ -1,0 +1,8 @@
+//! The executor as a real process.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests of a shell")]
+
+mod common;
+mod full_disk;
+mod hung;
+mod process;
+mod watchdog;

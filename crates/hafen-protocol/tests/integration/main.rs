@@ -1,0 +1,5 @@
+//! The bus contract, the sequencer and the transport.
+
+mod conformance;
+mod sequencer;
+mod transport;

@@ -1,0 +1,10 @@
+//! Setting up and changing a cluster, with stand-ins for its services.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests of a shell")]
+
+mod cluster;
+mod guards;
+mod members;
+mod migration;
+mod port;
+mod renewal;
+mod stage;

@@ -1,0 +1,7 @@
+//! Rules for the whole workspace, and its scripts.
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests of a shell")]
+
+mod architecture;
+mod common;
+mod hygiene;
+mod json;
