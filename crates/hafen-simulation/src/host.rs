@@ -43,6 +43,8 @@ pub struct Daemon {
     pub effects: VecDeque<(u64, StorageEffect)>,
     /// Whether it is connected to its executor.
     pub connected: bool,
+    /// Whether its node has decided about the watchdog. Until then the executor gets no report.
+    pub reports: bool,
     /// Whether it is a part of the group of the bus.
     pub attached: bool,
     /// The last view that it was given.
@@ -93,6 +95,7 @@ impl Daemon {
             wake_us: None,
             effects: VecDeque::new(),
             connected: false,
+            reports: false,
             attached: false,
             view: None,
             held_back: None,

@@ -116,10 +116,9 @@ impl Shell {
 
     /// The daemon ends for good: where nothing runs here any more, the host may live on without it.
     pub(super) async fn release_watchdog(&mut self) {
-        let record = self.node.replica().hosts.get(&self.node.me().host);
-        let runs_something =
-            record.is_some_and(|record| record.status.resources.values().any(hafen_node::history::is_active));
-        if runs_something || self.watchdog_timeout_ms.is_none_or(|timeout_ms| timeout_ms == 0) {
+        if !self.node.runs_nothing_for_certain()
+            || self.watchdog_timeout_ms.is_none_or(|timeout_ms| timeout_ms == 0)
+        {
             return;
         }
         (self.watchdog_timeout_ms, self.watchdog_limit_ms, self.feed_watchdog) = (Some(0), None, true);
@@ -129,8 +128,11 @@ impl Shell {
     }
 
     /// Tells the executor that this daemon lives, and whether its watchdog may be fed. A full queue means that it hears
-    /// enough of this daemon anyway.
+    /// enough of this daemon anyway. Until the node has decided, the last daemon's report stands.
     pub(super) fn report(&mut self) {
+        if self.watchdog_timeout_ms.is_none() {
+            return;
+        }
         let allow_watchdog = self.feed_watchdog;
         let watchdog_timeout_ms = self.watchdog_timeout_ms;
         let watchdog_limit_ms = self.watchdog_limit_ms;

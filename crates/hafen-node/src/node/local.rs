@@ -368,12 +368,26 @@ impl Node {
             .is_some_and(|record| history::may_run_something(&record.status))
     }
 
+    /// Whether the executor has reported what it holds, and no resource is active, starting or arriving on this host.
+    #[must_use]
+    pub fn runs_nothing_for_certain(&self) -> bool {
+        self.local.knows_its_host() && self.runs_nothing()
+    }
+
     /// The watchdog may be fed while there is quorum, or nothing runs here, or policy permits to go on without; never
     /// again when this host is to end by it. Where the others count on watchdogs no policy permits it: they take what
     /// runs on a host that they have lost for ended after `stonith-watchdog-timeout`.
+    ///
+    /// A restarted daemon that may run something reports nothing before its first view. The executor then feeds for the rest of
+    /// `daemon-restart-timeout`, as if no daemon had come. "Do not feed" would cut that time short and reset a healthy host.
+    /// "Feed" would extend it past the others' wait.
     fn step_watchdog(&mut self) {
         let properties = self.replica.properties();
         let timeout_ms = properties.watchdog_device_timeout_ms;
+        let is_joining = self.local.watchdog.is_none() && self.membership.view.is_none();
+        if is_joining && timeout_ms > 0 && !self.local.doomed && !self.runs_nothing_for_certain() {
+            return;
+        }
         let policy = properties.no_quorum_policy.as_deref();
         let permits = timeout_ms == 0 && matches!(policy, Some("ignore" | "freeze"));
         let feed = !self.local.doomed && (self.quorate() || permits || self.runs_nothing());

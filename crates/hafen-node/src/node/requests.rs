@@ -324,7 +324,7 @@ impl Node {
         if self.membership.phase != Phase::Detached {
             return;
         }
-        if !(self.local.knows_its_host() && self.runs_nothing()) {
+        if !self.runs_nothing_for_certain() {
             self.requests.awaiting_leave.retain(|&waiting| waiting != request);
             return self.refuse_detached(request);
         }

@@ -1,5 +1,6 @@
 //! Hosts that lose their quorum, or their bus.
 
+use hafen_node::history::{is_active, may_be_active};
 use hafen_node::replica::HostState;
 use hafen_protocol::HostId;
 use hafen_protocol::client::{Edit, Event, Request};
@@ -210,6 +211,39 @@ fn the_watchdog_is_fed_while_there_is_quorum_or_nothing_runs() {
     );
     world.until("it is fed again", |world| world.watchdogs[&host] == (true, 7_000));
     assert!(world.active(host).is_empty());
+}
+
+#[test]
+fn a_restarted_daemon_neither_extends_nor_ends_the_feeding_before_its_first_view() {
+    let watchdog = option("stonith-watchdog-timeout", "60s") + &option("watchdog-timeout", "7s");
+    for is_isolated in [false, true] {
+        let (mut world, host) = running(&with_options(&watchdog));
+        world.kill_daemon(HostId(host));
+        if is_isolated {
+            world.sequencer(Input::Isolate(HostId(host)));
+        }
+        world.watchdogs.remove(&host);
+        let member = world.start_daemon_without_bus(HostId(host));
+        world.pass(9_000);
+        assert_eq!(world.watchdogs.get(&host), None);
+        world.sequencer(Input::ProcessJoin(member));
+        world.until("it decides", |world| world.watchdogs.get(&host) == Some(&(!is_isolated, 7_000)));
+        assert!(world.active(host).contains("vm1"));
+    }
+}
+
+#[test]
+fn a_host_does_not_count_as_empty_while_a_start_is_under_way() {
+    let mut world = World::new(3, MACHINES);
+    let is_starting = |world: &World, host: u32| {
+        let record = world.node(host).replica().hosts.get(&HostId(host));
+        let mut histories = record.into_iter().flat_map(|record| record.status.resources.values());
+        histories.any(|history| may_be_active(history) && !is_active(history))
+    };
+    world.until("a start is under way", |world| (1..=3).any(|host| is_starting(world, host)));
+    for host in (1..=3).filter(|host| is_starting(&world, *host)) {
+        assert!(!world.node(host).runs_nothing_for_certain());
+    }
 }
 
 #[test]

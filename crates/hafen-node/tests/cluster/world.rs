@@ -202,6 +202,12 @@ impl World {
 
     /// Starts a daemon in the boot that the host is in.
     pub(crate) fn start_daemon(&mut self, host: HostId) {
+        let member = self.start_daemon_without_bus(host);
+        self.sequencer(sequencer::Input::ProcessJoin(member));
+    }
+
+    /// Starts a daemon that reaches its executor, and has yet to join the bus.
+    pub(crate) fn start_daemon_without_bus(&mut self, host: HostId) -> MemberId {
         self.counter += 1;
         let now = self.now();
         let configured = if self.nodelist.is_some() { BTreeSet::new() } else { self.configured.clone() };
@@ -232,7 +238,7 @@ impl World {
         self.tell_hosts(host);
         let connected = Input::ExecutorConnected { accepted: Vec::new(), results, recovered: false };
         self.input(host, connected);
-        self.sequencer(sequencer::Input::ProcessJoin(member));
+        member
     }
 
     /// Cuts a host's power.

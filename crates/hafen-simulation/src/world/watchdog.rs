@@ -21,6 +21,9 @@ impl World {
                 host.watchdog.arm(timeout_ms * 1_000);
             }
             host.watchdog.report(feed, now_us);
+            if let Some(daemon) = &mut host.daemon {
+                daemon.reports = true;
+            }
         }
         self.watchdog_looked_at(id);
     }
@@ -30,7 +33,8 @@ impl World {
         let now_us = self.now_us;
         let patience_us = self.options.daemon_restart_timeout_ms * 1_000;
         let Some(host) = self.hosts.get_mut(&id) else { return };
-        let reports = host.daemon.as_ref().is_some_and(|daemon| daemon.connected && !daemon.hangs);
+        let reports =
+            host.daemon.as_ref().is_some_and(|daemon| daemon.connected && daemon.reports && !daemon.hangs);
         host.watchdog.look(reports, host.executor.alive, now_us);
         let boot = host.boot;
         if let Some(at_us) = host.watchdog.expires(patience_us) {
