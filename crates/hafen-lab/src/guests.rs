@@ -40,7 +40,9 @@ pub fn definition(layout: &Layout, name: &str, memory_mib: u32) -> VmDefinition 
     let mut definition = VmDefinition::new(name, u64::from(memory_mib));
     definition.kernel = Some(text(layout.guest().join("kernel")));
     definition.initrd = Some(text(layout.guest().join("initrd")));
-    definition.append = Some(format!("console=ttyS0 quiet panic=1 hafen.name={name}"));
+    // Without its self-tests and relocation, an emulated kernel boots a sixth sooner.
+    definition.append =
+        Some(format!("console=ttyS0 quiet panic=1 cryptomgr.notests nokaslr hafen.name={name}"));
     definition.disks = vec![text(layout.guest_disk(name))];
     definition.serial = Some(text(layout.guest_serial(name)));
     definition.migrate_dir = Some(text(layout.receivers()));
@@ -74,6 +76,11 @@ pub(crate) fn prepare(layout: &Layout, spec: &LabSpec) -> Result<(), LabError> {
         let from = source.join(name);
         fs::copy(&from, layout.guest().join(name)).map_err(|_| no_guest(source))?;
     }
+    // Where KVM hangs, the agent needs 8 s to find that out. Without this file, or with one of another boot, it does.
+    let _ = fs::copy(
+        source.join(hafen_vm::KVM_VERDICT_FILE),
+        layout.receivers().join(hafen_vm::KVM_VERDICT_FILE),
+    );
     machines(spec).iter().try_for_each(|name| create_disk(layout, name))
 }
 

@@ -41,7 +41,7 @@ pub fn kvm_works(binary: &str, kernel: Option<&Path>, folder: &Path) -> bool {
         return false;
     }
     let Ok(boot_id) = hafen_sys::boot_id() else { return false };
-    let path = folder.join("kvm-verdict");
+    let path = folder.join(hafen_vm::KVM_VERDICT_FILE);
     // One boot for all that ask at once.
     let _lock = lock(folder);
     if let Some(verdict) = fs::read_to_string(&path).ok().and_then(|text| known(&text, &boot_id)) {

@@ -27,3 +27,6 @@ pub use sets::free_id;
 pub use size::{format_mib, parse_mib};
 pub use until::{UntilError, format_until, parse_until};
 pub use xl::XlConfig;
+
+/// The file in a QEMU VM's `migrate_dir` that records, for each boot of a host, whether KVM works.
+pub const KVM_VERDICT_FILE: &str = "kvm-verdict";

@@ -6,7 +6,7 @@
     <type arch='x86_64' machine='pc'>hvm</type>
     <kernel>GUEST/kernel</kernel>
     <initrd>GUEST/initrd</initrd>
-    <cmdline>console=ttyS0 quiet hafen.name=NAME hafen.interval=0.5</cmdline>
+    <cmdline>console=ttyS0 quiet cryptomgr.notests nokaslr hafen.name=NAME hafen.interval=0.5</cmdline>
   </os>
   <features><acpi/></features>
   <devices>

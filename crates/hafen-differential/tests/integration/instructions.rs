@@ -12,6 +12,8 @@ use hafen_differential::book::{State, cib};
 const COUNTS: &str = "tests/integration/instructions.txt";
 /// How far a count may go beyond the one that was written down.
 const MORE: f64 = 1.05;
+/// The same under another compiler than the recorded one, which optimises differently.
+const MORE_WITH_OTHER_COMPILER: f64 = 1.2;
 /// What twice the machines may take: what grows with their square takes four times.
 const TWICE: f64 = 2.6;
 /// Set to anything, it has the counts written down anew.
@@ -54,6 +56,35 @@ fn count(hosts: usize, machines: usize, state: State) -> f64 {
     digits.parse::<f64>().expect("a number") / 1e6
 }
 
+/// A line for each count that exceeds its recorded one by more than is allowed.
+fn over_budget(recorded: &str, compiler: &str, counts: &[(State, f64)]) -> String {
+    let mut lines = recorded.lines();
+    let allowed = if lines.next() == Some(compiler) { MORE } else { MORE_WITH_OTHER_COMPILER };
+    let known: BTreeMap<&str, f64> = lines
+        .filter_map(|line| line.split_once(' '))
+        .map(|(name, count)| (name, count.parse().expect("a count")))
+        .collect();
+    let mut worse = String::new();
+    for (state, count) in counts {
+        let before = known[state.name()];
+        let line = format!("{}: {count:.1} million instructions, {before:.1} before\n", state.name());
+        print!("{line}");
+        if *count > before * allowed {
+            worse += &line;
+        }
+    }
+    worse
+}
+
+#[test]
+fn the_budget_holds_under_every_compiler() {
+    let passes = |compiler, count| {
+        over_budget("rustc 1\nstopped 100\n", compiler, &[(State::Stopped, count)]).is_empty()
+    };
+    assert!(passes("rustc 1", 104.0) && !passes("rustc 1", 106.0));
+    assert!(passes("rustc 2", 119.0) && !passes("rustc 2", 121.0));
+}
+
 #[test]
 fn planning_takes_no_more_instructions_than_it_did() {
     if !hafen_testing::require_program("valgrind") {
@@ -72,26 +103,7 @@ fn planning_takes_no_more_instructions_than_it_did() {
         return;
     }
     let text = fs::read_to_string(&file).expect("the counts that were written down");
-    let mut lines = text.lines();
-    let before = lines.next().unwrap_or("");
-    if before != compiler {
-        println!(
-            "skipped: the counts are of {before}, and this is {compiler}: `./dev bench instructions` renews them"
-        );
-        return;
-    }
-    let known: BTreeMap<&str, f64> = lines
-        .filter_map(|line| line.split_once(' '))
-        .map(|(name, count)| (name, count.parse().expect("a count")))
-        .collect();
-    let mut worse = String::new();
-    for (state, count) in counts {
-        let before = known[state.name()];
-        println!("{}: {count:.1} million instructions, {before:.1} before", state.name());
-        if count > before * MORE {
-            let _ = writeln!(worse, "{}: {count:.1} million instructions, {before:.1} before", state.name());
-        }
-    }
+    let worse = over_budget(&text, &compiler, &counts);
     assert!(
         worse.is_empty(),
         "planning for 16 hosts and 200 machines has become slower:\n{worse}where that is worth it, write the counts \

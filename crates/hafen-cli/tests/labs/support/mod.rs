@@ -46,6 +46,10 @@ impl Place {
 
 /// `HAFEN_PROGRAM` names another executable than that of the tests, such as a release build.
 pub(crate) fn up(place: &Place, spec: LabSpec) -> (Lab, Lease) {
+    // One trial boot for all labs, which copy its verdict with the guest.
+    if let Some(guest) = spec.guest_dir.as_ref().filter(|_| spec.vms > 0) {
+        hafen_ocf::accel::kvm_works("qemu-system-x86_64", Some(&guest.join("kernel")), guest);
+    }
     let program = std::env::var("HAFEN_PROGRAM").unwrap_or_else(|_| EXECUTABLE.to_owned());
     hafen_lab::up_leased(&place.layout(), spec, Path::new(&program)).expect("the lab comes up")
 }
