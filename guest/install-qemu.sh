@@ -46,6 +46,7 @@ add_backports() {
     if apt-cache policy 2>/dev/null | grep -q "n=$codename-backports"; then
         return
     fi
+    # shellcheck disable=SC2016
     uri=$(apt-get indextargets --format '$(REPO_URI) $(RELEASE) $(COMPONENT)' 'Created-By: Packages' |
         awk -v release="$codename" '$2 == release && $3 == "main" { print $1; exit }')
     [ -n "$uri" ] || fail "no apt source for $codename main: add one in /etc/apt/sources.list.d, then run this again"

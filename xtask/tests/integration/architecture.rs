@@ -124,6 +124,23 @@ fn crates_depend_only_on_crates_above_them() {
     }
 }
 
+/// The order above would allow these. Each would make an edit rebuild crates that have nothing to do with it.
+#[test]
+fn an_edit_rebuilds_no_unrelated_crate() {
+    let metadata = metadata();
+    for (name, unrelated) in [
+        ("hafen-operations", "hafen-node"),
+        ("hafen-applets", "hafen-node"),
+        ("hafen-applets", "hafen-lab"),
+        ("hafen-console", "hafen-node"),
+        ("hafen-console", "hafen-applets"),
+        ("hafen-cli", "hafen-testing"),
+    ] {
+        assert!(metadata.members.contains(name) && metadata.members.contains(unrelated));
+        assert!(!reachable(&metadata, name).contains(unrelated), "{name} reaches {unrelated}");
+    }
+}
+
 #[test]
 fn pure_crates_reach_no_runtime_socket_or_process() {
     let metadata = metadata();
@@ -170,7 +187,7 @@ fn front_ends_change_a_cluster_by_operations_only() {
     let words: Vec<&str> =
         requests.iter().map(String::as_str).chain(["client.change(", "client().change("]).collect();
     lack(
-        &["hafen-applets", "hafen-cli", "hafen-console", "hafen-screen"],
+        &["hafen-applets", "hafen-cli", "hafen-console", "hafen-screen", "hafen-validation"],
         &words,
         "this belongs into hafen-operations",
     );

@@ -1,5 +1,7 @@
 //! Hygiene of the sources: leftover markers, allowed `unsafe`, file and line lengths, first doc lines.
 
+use std::collections::BTreeMap;
+
 use crate::common::sources;
 
 /// No file may grow past this; those that are longer today may only shrink.
@@ -61,6 +63,51 @@ fn every_crate_says_whether_it_is_pure() {
                 .iter()
                 .any(|kind| first_word.trim_start_matches("//! ").trim_start_matches('`').starts_with(kind));
             assert!(said, "{name} begins with `{first}`");
+        }
+    }
+}
+
+/// Each test binary is linked on its own, and again after every edit below it.
+#[test]
+fn a_crate_has_few_test_binaries() {
+    let mut binaries: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for (name, _) in sources() {
+        if let Some((package, path)) = name.split_once("/tests/")
+            && !package.contains("/src")
+            && path.split_once('/').is_none_or(|(_, file)| file == "main.rs")
+        {
+            binaries.entry(package.to_owned()).or_default().push(path.to_owned());
+        }
+    }
+    assert!(binaries.contains_key("crates/hafen-node"));
+    for (package, roots) in binaries {
+        let allowed = if package == "crates/hafen-cli" { 2 } else { 1 };
+        assert!(roots.len() <= allowed, "{package} has the test binaries {roots:?}: add a module instead");
+    }
+}
+
+/// The compiler ignores a file that no `mod` names, so its tests would never run.
+#[test]
+fn every_test_file_is_a_module() {
+    let all: BTreeMap<String, String> = sources().into_iter().collect();
+    for name in all.keys().filter(|name| name.contains("/tests/") && !name.ends_with("/main.rs")) {
+        let module = name.trim_end_matches(".rs").trim_end_matches("/mod");
+        let (folder, module) = module.rsplit_once('/').expect("a folder");
+        let parents = ["/main.rs", "/mod.rs", ".rs"].map(|end| all.get(&format!("{folder}{end}")));
+        let is_declared = parents.iter().flatten().any(|text| text.contains(&format!("mod {module};")));
+        let is_binary = folder.ends_with("/tests") && !folder.contains("/src");
+        assert!(is_declared || is_binary, "no `mod {module};` declares {name}");
+    }
+}
+
+/// A test that decides by itself to skip is counted as passed.
+#[test]
+fn tests_skip_in_one_way() {
+    let is_exempt = |name: &str| name.starts_with("crates/hafen-testing/") || name.starts_with("xtask/");
+    for (name, text) in sources().into_iter().filter(|(name, _)| !is_exempt(name)) {
+        let text = text.to_lowercase();
+        for sign in ["\"ci\")", "(\"skipped:", "../../shared"] {
+            assert!(!text.contains(sign), "{name}: `{sign}`: use hafen_testing");
         }
     }
 }

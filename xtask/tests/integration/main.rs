@@ -5,3 +5,4 @@ mod architecture;
 mod common;
 mod hygiene;
 mod json;
+mod scripts;
