@@ -114,3 +114,13 @@ fn a_check_runs_what_the_changed_files_can_affect() {
         assert!(wanted.iter().all(|part| text.contains(part)) && !text.contains(unwanted), "{file}: {text}");
     }
 }
+
+#[test]
+fn help_starts_nothing() {
+    let folder = tempfile::tempdir().expect("a folder");
+    for command in ["check", "test", "full"] {
+        let (status, text) = bash(folder.path(), &format!("./dev {command} --help"));
+        assert!(status == 0 && text.starts_with(&format!("./dev {command} [")), "{text}");
+        assert!(text.lines().count() <= 2, "{text}");
+    }
+}
