@@ -13,7 +13,7 @@ use hafen_sys::{CommandHooks, Namespaces, PidFd, ProcessIdentity, Signal};
 use crate::init::SERVICES_SOCKET;
 use crate::layout::{FOLDER_VARIABLE, STORE};
 use crate::net::FrameSwitch;
-use crate::power::{PowerSwitch, namespace_of, processes_in};
+use crate::power::{PidNamespace, PowerSwitch};
 use crate::record::{HeldProcess, Record};
 use crate::{LabError, LabSpec, Layout};
 
@@ -262,18 +262,19 @@ fn end_process(process: &HeldProcess) -> Result<(), LabError> {
     }
     let mut below = Vec::new();
     for child in hafen_sys::children_of(process.pid).map_err(failed)? {
-        if let (Ok(handle), Ok(namespace)) = (PidFd::open(child.pid), namespace_of(child.pid)) {
+        if let (Ok(handle), Ok(namespace)) = (PidFd::open(child.pid), PidNamespace::of(child.pid)) {
             below.push((child.pid, handle, namespace));
         }
     }
-    let own = namespace_of(std::process::id()).map_err(failed)?;
+    let own = PidNamespace::of(std::process::id()).map_err(failed)?;
     ignore_missing(handle.signal(Signal::KILL)).map_err(failed)?;
     let deadline = Instant::now() + END_TIMEOUT;
-    for (pid, handle, namespace) in std::iter::once((process.pid, handle, own.clone())).chain(below) {
+    for (pid, handle, namespace) in std::iter::once((process.pid, handle, own)).chain(below) {
         ignore_missing(handle.signal(Signal::KILL)).map_err(failed)?;
         let left = deadline.saturating_duration_since(Instant::now());
         let ended = handle.wait(Some(left)).map_err(failed)?;
-        let inside = if namespace == own { Vec::new() } else { processes_in(&namespace).map_err(failed)? };
+        let is_own = namespace.contains(std::process::id());
+        let inside = if is_own { Vec::new() } else { namespace.processes().map_err(failed)? };
         if !ended || !inside.is_empty() {
             return Err(LabError::State(format!(
                 "process {pid} of the lab does not end (inside: {inside:?})"
@@ -414,7 +415,7 @@ impl Lab {
     /// argument, or the program's name.
     pub fn processes(&self, host: &str, words: &[&str]) -> Result<Vec<u32>, LabError> {
         let init = self.power().init_of(host)?;
-        let found = namespace_of(init).and_then(|namespace| processes_in(&namespace));
+        let found = PidNamespace::of(init).and_then(|namespace| namespace.processes());
         let mut found = found.map_err(LabError::system("look for processes of", host))?;
         found.retain(|pid| {
             let line = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! What the coordinator checks of an edited configuration, and the entries that it keeps for the hosts.
+//! The coordinator's checks of an edited configuration, and the hosts' entries in it.
 
 use std::collections::BTreeMap;
 

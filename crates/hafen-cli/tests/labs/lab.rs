@@ -13,7 +13,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use hafen_lab::power::{Request, processes_in};
+use hafen_lab::power::{PidNamespace, Request};
 use hafen_lab::{Lab, LabSpec, Network};
 
 use crate::support;
@@ -355,11 +355,15 @@ fn the_switch_says_off_when_nothing_is_left() {
     let place = Place::new();
     let (lab, _lease) = up(&place, hosts(1));
     let init = lab.power().init_of("host1").expect("on");
-    let namespace = hafen_lab::power::namespace_of(init).expect("a namespace");
+    let namespace = PidNamespace::of(init).expect("a namespace");
     shell(&lab, "host1", "setsid sh -c 'trap \"\" TERM HUP; sleep 600' >/dev/null 2>&1 & echo started");
-    assert!(processes_in(&namespace).expect("/proc").len() > 1);
+    assert!(namespace.processes().expect("/proc").len() > 1);
     lab.power().off("host1").expect("off");
-    assert_eq!(processes_in(&namespace).expect("/proc"), Vec::<u32>::new());
+    assert_eq!(namespace.processes().expect("/proc"), Vec::<u32>::new());
+    // A new namespace, as another lab makes them, is not taken for this one.
+    lab.power().on("host1").expect("on");
+    assert_eq!(namespace.processes().expect("/proc"), Vec::<u32>::new());
+    lab.power().off("host1").expect("off");
     assert!(!lab.power().is_on("host1").expect("an answer"));
     assert!(lab.power().off("host9").is_err(), "nothing is plugged in there");
     lab.power().set(Some("host1"), Duration::ZERO, true).expect("set");

@@ -1,6 +1,7 @@
 //! One host at the switch: its init, and the proof that it is off.
 
-use std::fs::{self, OpenOptions};
+use std::fs::{self, File, OpenOptions};
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -16,7 +17,7 @@ const END_TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) struct RunningHost {
     child: Child,
     handle: PidFd,
-    namespace: String,
+    namespace: PidNamespace,
 }
 
 impl RunningHost {
@@ -33,7 +34,7 @@ impl RunningHost {
         command.new_session().die_with_parent(Signal::KILL);
         let mut child = hafen_sys::spawn_in_new(command, Namespaces::HOST)
             .map_err(LabError::system("start a host with", layout.executable()))?;
-        let opened = PidFd::open(child.id()).and_then(|handle| Ok((handle, namespace_of(child.id())?)));
+        let opened = PidFd::open(child.id()).and_then(|handle| Ok((handle, PidNamespace::of(child.id())?)));
         match opened {
             Ok((handle, namespace)) => Ok(Self { child, handle, namespace }),
             Err(error) => {
@@ -64,14 +65,14 @@ impl RunningHost {
         }
         let deadline = Instant::now() + END_TIMEOUT;
         if !self.handle.wait(Some(END_TIMEOUT)).map_err(|error| error.to_string())? {
-            let left = processes_in(&self.namespace).unwrap_or_default();
+            let left = self.namespace.processes().unwrap_or_default();
             return Err(format!("{} of its processes do not end: {left:?}", left.len()));
         }
         let _ = self.child.wait();
         // The kernel ends an init only after all others; the look at /proc proves that this is so.
         loop {
             let left =
-                processes_in(&self.namespace).map_err(|error| format!("/proc cannot be read: {error}"))?;
+                self.namespace.processes().map_err(|error| format!("/proc cannot be read: {error}"))?;
             if left.is_empty() {
                 return Ok(());
             }
@@ -83,16 +84,31 @@ impl RunningHost {
     }
 }
 
-/// The PID namespace of a process, by the kernel's name for it (`pid:[4026532281]`).
-pub fn namespace_of(pid: u32) -> std::io::Result<String> {
-    Ok(fs::read_link(format!("/proc/{pid}/ns/pid"))?.to_string_lossy().into_owned())
+/// A PID namespace, held open. The kernel gives the number of a closed one to the next namespace, which may be another lab's.
+#[derive(Debug)]
+pub struct PidNamespace {
+    inode: u64,
+    _open: File,
 }
 
-/// The processes in a PID namespace, by their ids as seen here. A zombie has ended: it is none of them.
-pub fn processes_in(namespace: &str) -> std::io::Result<Vec<u32>> {
-    let mut found = hafen_sys::process_ids()?;
-    found.retain(|&pid| namespace_of(pid).is_ok_and(|own| own == namespace) && hafen_sys::is_running(pid));
-    Ok(found)
+impl PidNamespace {
+    /// Opens the namespace of a process.
+    pub fn of(pid: u32) -> std::io::Result<Self> {
+        let file = File::open(format!("/proc/{pid}/ns/pid"))?;
+        Ok(Self { inode: file.metadata()?.ino(), _open: file })
+    }
+
+    /// Whether a process is in this namespace.
+    pub fn contains(&self, pid: u32) -> bool {
+        fs::metadata(format!("/proc/{pid}/ns/pid")).is_ok_and(|other| other.ino() == self.inode)
+    }
+
+    /// Its processes, by their ids as seen here. Zombies are left out.
+    pub fn processes(&self) -> std::io::Result<Vec<u32>> {
+        let mut found = hafen_sys::process_ids()?;
+        found.retain(|&pid| self.contains(pid) && hafen_sys::is_running(pid));
+        Ok(found)
+    }
 }
 
 fn write_boot_id(layout: &Layout, name: &str) -> Result<(), LabError> {

@@ -8,7 +8,7 @@ mod watchdog;
 mod wire;
 
 pub use client::PowerSwitch;
-pub use host::{namespace_of, processes_in};
+pub use host::PidNamespace;
 pub use journal::{PowerEvent, power_events};
 pub use server::run;
 pub use wire::{Answer, HostPower, Request};
