@@ -10,7 +10,6 @@ use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, SyncSender};
 
 use hafen_node::Node;
-use hafen_node::history::may_be_active;
 use hafen_node::replica::{HostState, Replica};
 use hafen_operations::alerts::{Input, LEDGER_ATTRIBUTE, Role, Signal, configured};
 use hafen_protocol::client::{Event, EventResult};
@@ -109,12 +108,12 @@ fn signal(replica: &Replica, event: &Event) -> Option<Signal> {
             let is_asked =
                 replica.fencings.values().any(|start| start.target == id && start.origin.is_some());
             let is_lost = event.kind == "fence-start" || matches!(record.state, HostState::Unclean { .. });
-            let active = record.status.resources.iter().filter(|(_, history)| may_be_active(history));
+
             let mut fencings = replica.fence_history.iter().map(|entry| &entry.start);
             let before = fencings.rfind(|start| start.target == id && start.action != "on");
             (is_lost && !is_asked).then(|| Signal::HostLost {
                 host,
-                ran: active.map(|(name, _)| name.clone()).collect(),
+                ran: record.status.claims.raised().map(str::to_owned).collect(),
                 fenced_before: before.map(|start| start.id.clone()),
             })
         }

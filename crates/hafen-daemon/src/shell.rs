@@ -320,7 +320,7 @@ impl Shell {
             },
             Output::Run(order) => {
                 if self.executor_has_room() {
-                    self.execute(*order);
+                    self.execute(order.into_inner());
                 } else {
                     return Some(Output::Run(order));
                 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use hafen_cib::Cib;
 use hafen_cib::acl::User;
+use hafen_ownership::Admitted;
 use hafen_protocol::client::{Event, Reply, Request};
 use hafen_protocol::message::{Execute, FenceResult, FenceStart, HostUsage, OperationResult};
 use hafen_protocol::{Delivery, HostId, Incarnation, Transmission};
@@ -229,7 +230,7 @@ pub enum Output {
     /// what was kept before, atomically; durable against the daemon's death, not against the host's.
     Remember(Box<Checkpoint>),
     /// Run an operation on this host. A recurring one goes on until cancelled.
-    Run(Box<Execute>),
+    Run(Box<Admitted<Execute>>),
     /// End a recurring operation.
     Cancel {
         /// The resource.

@@ -8,6 +8,9 @@ use hafen_protocol::message::{
     Execute, FenceResult, FenceStart, HostChange, LoadLevel, OperationResult, ProofLevel,
 };
 
+/// The kind of event for an order that contradicts what its plan knew.
+pub const ORDER_REFUSED: &str = "order-refused";
+
 fn event(kind: &str, text: impl Into<String>, cause: impl Into<String>) -> Event {
     Event { kind: kind.to_owned(), text: text.into(), cause: cause.into(), ..Event::default() }
 }
@@ -54,6 +57,14 @@ pub(crate) fn host_lost(host: &str, loss: &Loss, cause: &str) -> Event {
         Loss::FencingUnknown(why) => format!("the outcome of fencing {host} is unknown, since {why}"),
     };
     of_host(host, event("host-lost", text, cause))
+}
+
+/// The ownership ledger has refused an order. `is_plan_wrong`: the plan knew of the other copy, which points to a fault in Hafen.
+pub(crate) fn order_refused(order: &Execute, site: &str, why: &str, is_plan_wrong: bool) -> Event {
+    let kind = if is_plan_wrong { ORDER_REFUSED } else { "order-held" };
+    let text = format!("{} {} on {site} is refused", order.task, order.resource);
+    let event = Event { about_host: Some(site.to_owned()), ..event(kind, text, why) };
+    of_transition(&order.transition_key, of_resource(&order.resource, event))
 }
 
 /// A host that was off is on again, perhaps with a machine that migrated there.

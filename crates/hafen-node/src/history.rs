@@ -17,14 +17,14 @@ use failures::{count_failure, raise_count};
 pub(crate) use remote::{inherited, went_unanswered};
 
 /// Pacemaker's `op-status` values that are told apart here.
-const STATUS_DONE: i32 = 0;
-const STATUS_CANCELLED: i32 = 1;
+pub(crate) const STATUS_DONE: i32 = 0;
+pub(crate) const STATUS_CANCELLED: i32 = 1;
 /// The result of an operation on a resource that is not active.
 pub(crate) const RC_NOT_RUNNING: i32 = 7;
-const RC_PROMOTED: i32 = 8;
+pub(crate) const RC_PROMOTED: i32 = 8;
 /// Active, but about to fail: shown as a failure, not counted.
-const RC_DEGRADED: i32 = 190;
-const RC_DEGRADED_PROMOTED: i32 = 191;
+pub(crate) const RC_DEGRADED: i32 = 190;
+pub(crate) const RC_DEGRADED_PROMOTED: i32 = 191;
 /// The result of an agent that failed for no special reason.
 const RC_ERROR: i32 = 1;
 /// The operation that stands for a failure that somebody reported.
@@ -52,6 +52,7 @@ pub fn record_pending(status: &mut HostStatus, order: &Execute) {
 /// Records on the target of a migration that the resource may be there from now on.
 pub fn record_arriving(status: &mut HostStatus, order: &Execute) {
     status.arriving.insert(order.resource.clone(), order.clone());
+    status.claims.expect(&order.resource);
 }
 
 /// Records that a migration failed and left the resource as it was. Its recurring operations ended when it began.
@@ -60,7 +61,23 @@ pub(crate) fn record_stay(status: &mut HostStatus, order: &Execute) {
     drop_pending(status, order);
 }
 
-/// The order was never carried out, or leaves no record.
+/// Records that an order never began.
+pub(crate) fn withdraw(status: &mut HostStatus, order: &Execute) {
+    drop_pending(status, order);
+    if let Some(status) = status.of_order(order) {
+        status.claims.withdraw(order);
+    }
+}
+
+/// Records an order that may have begun, although this member has not admitted it.
+pub(crate) fn assume(status: &mut HostStatus, order: &Execute) {
+    record_pending(status, order);
+    if let Some(status) = status.of_order(order) {
+        status.claims.assume(order);
+    }
+}
+
+/// The order leaves no record.
 pub fn drop_pending(status: &mut HostStatus, order: &Execute) {
     let Some(status) = status.of_order(order) else { return };
     if let Some(history) = status.resources.get_mut(&order.resource) {
@@ -171,6 +188,7 @@ pub fn forget_recurring(status: &mut HostStatus, resource: &str, task: &str, int
 
 /// Forgets a resource's history, but not what is still being done.
 pub fn forget(status: &mut HostStatus, resource: &str) {
+    status.claims.doubt(resource);
     status.broken_migrations.retain(|name, broken| name != resource || broken.next.is_some());
     if let Some(history) = status.resources.get_mut(resource) {
         history.operations.clear();
@@ -201,7 +219,7 @@ pub fn attribute_deleted(status: &mut HostStatus, name: &str) {
     forget_if_empty(status, resource);
 }
 
-/// Whether the resource is active on the host, as far as its history tells.
+/// Whether the history shows the resource as active. This is for display. What a host may be running is in its claims.
 #[must_use]
 pub fn is_active(history: &CopyOnChange<ResourceHistory>) -> bool {
     let mut records: Vec<&OperationRecord> = history.operations.values().collect();
@@ -218,36 +236,6 @@ pub fn is_active(history: &CopyOnChange<ResourceHistory>) -> bool {
         };
     }
     active
-}
-
-/// Whether the resource is active on the host, or will be: what was told to start may run before its result is heard.
-#[must_use]
-pub fn may_be_active(history: &CopyOnChange<ResourceHistory>) -> bool {
-    let starts = |order: &Execute| matches!(order.task.as_str(), "start" | "migrate_from" | "promote");
-    is_active(history) || history.pending.values().any(|order| order.interval_ms == 0 && starts(order))
-}
-
-/// Whether any resource may be active on the host, or may have arrived there.
-pub(crate) fn may_run_something(status: &HostStatus) -> bool {
-    status.resources.values().any(may_be_active) || !status.arriving.is_empty()
-}
-
-/// Whether the last word on the resource is that it does not run on the host. A probe that failed says nothing.
-#[must_use]
-pub fn is_found_stopped(history: &ResourceHistory) -> bool {
-    let last = history.operations.values().max_by_key(|record| (record.call_id, record.last_rc_change));
-    last.is_none_or(|record| {
-        let is_over = matches!(record.task.as_str(), "stop" | "migrate_to") && record.rc == 0;
-        record.op_status == STATUS_DONE && (record.rc == RC_NOT_RUNNING || is_over)
-    })
-}
-
-/// Whether a recurring monitor has failed, and no stop or probe has followed. Even its "not running" may leave parts of the resource behind.
-pub(crate) fn awaits_stop(history: &ResourceHistory) -> bool {
-    last_failure(history).is_some_and(|failure| {
-        let follows = |record: &OperationRecord| record.interval_ms == 0 && record.call_id > failure.call_id;
-        failure.interval_ms > 0 && !history.operations.values().any(follows)
-    })
 }
 
 /// Since when the resource runs on the host, in seconds since the Unix epoch, where an agent has said that it does and nothing is

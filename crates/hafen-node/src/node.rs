@@ -5,6 +5,7 @@
 //! proof, execute, result) → `plan` (nothing left to do).
 
 mod access;
+mod admission;
 mod advice;
 mod alarms;
 mod alerts;
@@ -20,6 +21,7 @@ mod fencing_report;
 mod greeting;
 mod handovers;
 mod hosts;
+mod leaving;
 mod live_cib;
 mod load;
 mod local;
@@ -38,6 +40,8 @@ mod remotes;
 mod replicated;
 mod report;
 mod requests;
+#[cfg(feature = "mistakes")]
+mod sabotage;
 mod solo;
 mod starts;
 mod steps;
@@ -112,6 +116,7 @@ pub struct Node {
     store: Store,
     disk: disk::Disk,
     local: local::Local,
+    admission: admission::Admission,
     planner: planner::Planner,
     requests: requests::Requests,
     /// What this member was asked to change, where it coordinates.
@@ -180,6 +185,7 @@ impl Node {
             store,
             disk: disk::Disk::default(),
             local,
+            admission: admission::Admission::default(),
             planner: planner::Planner::default(),
             requests: requests::Requests::default(),
             change_queue: change_queue::ChangeQueue::default(),
@@ -254,6 +260,7 @@ impl Node {
         self.step_alone();
         self.step_greeting();
         self.step_disk();
+        self.step_admission();
         self.step_local();
         self.step_starts();
         self.step_load();

@@ -1,6 +1,6 @@
 //! Cluster properties that a node itself obeys.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_cib::Cib;
 use hafen_protocol::message::ProofLevel;
@@ -22,6 +22,12 @@ pub(crate) struct Properties {
     pub daemon_restart_timeout_ms: Option<u64>,
     /// Whether hosts are fenced.
     pub fencing_enabled: bool,
+    /// `startup-fencing`.
+    pub startup_fencing: bool,
+    /// `enable-startup-probes`.
+    pub startup_probes: bool,
+    /// See [`confined`].
+    pub confined: Option<BTreeSet<String>>,
     /// See [`proof_minimum`].
     pub proof_minimum: ProofLevel,
     /// `start-failure-is-fatal`.
@@ -63,6 +69,9 @@ impl Properties {
             daemon_restart_timeout_ms: restart_timeout
                 .map(|_| cib.property_duration_ms("daemon-restart-timeout")),
             fencing_enabled: cib.property_boolean("stonith-enabled"),
+            startup_fencing: cib.property_boolean("startup-fencing"),
+            startup_probes: cib.property_boolean("enable-startup-probes"),
+            confined: confined(cib),
             proof_minimum: proof_minimum(cib),
             start_failure_is_fatal: cib.property_boolean("start-failure-is-fatal"),
             watchdog_to_note: watchdog_to_note(cib),
@@ -71,6 +80,15 @@ impl Properties {
             replicas,
         }
     }
+}
+
+/// The outermost resources whose `resource-discovery` a location constraint limits. `None`: a pattern, set or tag may mean any.
+fn confined(cib: &Cib) -> Option<BTreeSet<String>> {
+    let constraints = cib.constraints().into_iter().flat_map(|section| section.children());
+    let limiting =
+        constraints.filter(|one| one.attribute("resource-discovery").is_some_and(|mode| mode != "always"));
+    let outermost = |id: &str| std::iter::successors(cib.resource(id), |inner| inner.parent()).last();
+    limiting.map(|one| Some(outermost(one.attribute("rsc")?)?.id().to_owned())).collect()
 }
 
 fn remotes(cib: &Cib, replicas: &[Replica]) -> BTreeMap<String, Remote> {

@@ -6,6 +6,7 @@ mod configuration;
 mod fence_records;
 mod handovers;
 mod merging;
+mod ownership;
 mod remotes;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -25,8 +26,10 @@ use serde::{Deserialize, Serialize};
 pub use arrivals::{Arrival, Arrivals};
 pub use configuration::{Configuration, Follow};
 pub(crate) use handovers::{Progress, found_by};
+pub(crate) use ownership::{Refused, Waiver, site_of};
 pub(crate) use remotes::Standing;
 
+use crate::claims;
 use crate::events::Loss;
 
 /// Begins the error of a fencing whose end nobody will tell any more.
@@ -238,6 +241,7 @@ impl Replica {
         self.hosts.retain(|host, record| known(host) || has_greeted(record));
         self.configured = shared.configured;
         self.hosts.extend(shared.absent);
+        self.hosts.values_mut().for_each(|record| claims::derive_missing(&mut record.status));
         self.carry_arrivals(shared.arriving);
         self.fencings = shared.fencings;
         self.fence_history = shared.fence_history;
@@ -316,7 +320,7 @@ impl Replica {
         for (member, hello) in hellos {
             let state =
                 if synchronised.contains(&member.host) { HostState::Member } else { HostState::Joining };
-            let record = HostRecord {
+            let mut record = HostRecord {
                 uname: hello.uname.clone(),
                 incarnation: Some(member.incarnation),
                 boot_id: hello.boot_id.clone(),
@@ -326,6 +330,7 @@ impl Replica {
                 heard_in: self.hosts.get(&member.host).map_or(0, |record| record.heard_in),
                 outdated: false,
             };
+            claims::derive_missing(&mut record.status);
             self.hosts.insert(member.host, record);
         }
         self.carry_arrivals(arrivals);
@@ -345,6 +350,7 @@ impl Replica {
                 return Err(Refusal::Diverged(text));
             }
             self.configuration = next;
+            self.drop_abandoned_claims();
         }
         if let Some(change) = &change.hosts {
             self.change_hosts(change);
@@ -422,9 +428,9 @@ impl Replica {
     }
 
     /// Operations that were ordered on hosts whose answers can still come, and have not ended.
-    pub fn awaited_operations(&self) -> usize {
+    pub fn awaited_operations(&self, has_quorum: bool) -> usize {
         let answering = |record: &&HostRecord| matches!(record.state, HostState::Member | HostState::Joining);
         let orders = self.hosts.values().filter(answering).flat_map(|record| record.status.orders());
-        orders.filter(|order| order.interval_ms == 0 && !self.is_in_vain(order)).count()
+        orders.filter(|order| order.interval_ms == 0 && !self.is_in_vain(order, has_quorum)).count()
     }
 }

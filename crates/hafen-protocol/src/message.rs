@@ -1,12 +1,14 @@
 //! What travels between nodes. Patchsets and results travel, never commands to be executed again by each receiver.
 
 mod alarm;
+mod attributes;
 mod change;
 mod fencing;
 mod load;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_ownership::Claims;
 use serde::{Deserialize, Serialize};
 
 use crate::client::Failure;
@@ -16,6 +18,7 @@ use crate::sharing::CopyOnChange;
 use crate::view::{HostId, Incarnation, MemberId, ViewId};
 
 pub use alarm::{Acknowledgement, Alarm};
+pub use attributes::{AttributeUpdate, Damped, ValueUpdate};
 pub use change::{Change, ChangeAsked, HostChange, Requester, WantedChange};
 pub use fencing::{
     FENCE_ANSWER_BYTES_MAXIMUM, FenceAction, FenceDevice, FenceResult, FenceStart, FenceTry, ProofLevel,
@@ -88,6 +91,11 @@ pub enum Message {
     },
     /// The coordinator orders an operation of an agent on a host.
     Execute(Box<Execute>),
+    /// The sender has recorded all orders up to this position. Sent only in a view whose members all have the ownership ledger.
+    Received {
+        /// A position in the view's total order.
+        position: u64,
+    },
     /// An operation ended on the sender's host.
     Result(Box<OperationResult>),
     /// The coordinator orders a recurring operation to end, or a resource's history to be forgotten, on a host.
@@ -224,39 +232,6 @@ pub enum Operator {
     },
 }
 
-/// An update of a transient attribute as attrd understands it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AttributeUpdate {
-    /// Whose attribute.
-    pub host: HostId,
-    /// Its name.
-    pub name: String,
-    /// What becomes of its value.
-    pub value: ValueUpdate,
-    /// How long values of this attribute wait from now on, in milliseconds; nothing: as long as before, else not.
-    pub dampen_ms: Option<u64>,
-}
-
-/// What an update does to a value.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ValueUpdate {
-    /// Set it; `value++` and `value+=2` add to a number.
-    Set(String),
-    /// Delete it.
-    Delete,
-    /// Leave it, and let a waiting value count after the new time.
-    Keep,
-}
-
-/// A value of a transient attribute that waits for further changes.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Damped {
-    /// The value; nothing: it is to be deleted.
-    pub value: Option<String>,
-    /// How long it waits, in milliseconds.
-    pub wait_ms: u64,
-}
-
 /// The order in which states win a merge: `admin_epoch`, lineage, epoch, `num_updates`; then the lowest host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Hash, Serialize, Deserialize)]
 pub struct StateVersion {
@@ -335,6 +310,9 @@ pub struct Hello {
     /// What it knows of remote nodes without a connection. Nothing: its release does not manage such nodes.
     #[serde(default)]
     pub closed: Option<BTreeMap<String, Closed>>,
+    /// Whether its release has the ownership ledger, and so refuses and acknowledges orders.
+    #[serde(default)]
+    pub has_ledger: bool,
 }
 
 /// What runs and ran on one host: the contents of its `lrm` and its transient attributes.
@@ -360,6 +338,9 @@ pub struct HostStatus {
     /// The remote nodes that this host is connected to, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub remotes: BTreeMap<String, RemoteStatus>,
+    /// What the host may run, by the ownership ledger. Unlike the histories, no cleanup erases it.
+    #[serde(default, skip_serializing_if = "Claims::is_empty")]
+    pub claims: Claims,
     /// The highest `OperationResult::sequence` that is recorded here: a result seen again counts once.
     pub results_through: u64,
 }

@@ -38,6 +38,8 @@ pub enum Invariant {
     AdviceIsSafe,
     /// What is told to have run on several hosts at once did.
     AlarmsAreTrue,
+    /// No plan asks for a copy of a resource that it knows to be active elsewhere. The ledger's refusal shows a bug above it.
+    PlansAreAdmitted,
     /// A node does not panic, and does not spin.
     Sound,
 }
@@ -57,6 +59,7 @@ impl fmt::Display for Invariant {
             Invariant::OffIsOff => "off_is_off",
             Invariant::AdviceIsSafe => "advice_is_safe",
             Invariant::AlarmsAreTrue => "alarms_are_true",
+            Invariant::PlansAreAdmitted => "plans_are_admitted",
             Invariant::Sound => "sound",
         })
     }

@@ -40,7 +40,7 @@ pub enum Mutant {
 }
 
 /// All mutants, with the names that the command line takes.
-pub const MUTANTS: [(&str, Mutant); 19] = [
+pub const MUTANTS: [(&str, Mutant); 23] = [
     ("skip-the-proof", Mutant::SkipTheProof),
     ("acknowledge-before-sync", Mutant::AcknowledgeBeforeSync),
     ("apply-out-of-order", Mutant::ApplyOutOfOrder),
@@ -60,7 +60,21 @@ pub const MUTANTS: [(&str, Mutant); 19] = [
     ("acknowledge-alone", Mutant::Node(Mistake::AcknowledgeAlone)),
     ("wait-for-the-hanging", Mutant::Node(Mistake::WaitForTheHanging)),
     ("count-copy-as-saved", Mutant::Node(Mistake::CountCopyAsSaved)),
+    ("no-ledger", Mutant::Node(Mistake::NoLedger)),
+    ("drop-edge", Mutant::Node(Mistake::DropEdge)),
+    ("add-start", Mutant::Node(Mistake::AddStart)),
+    ("erase-history", Mutant::Node(Mistake::EraseHistory)),
 ];
+
+impl Mutant {
+    /// Whether only double runs count under this mutant. Wrong plans may keep a cluster from settling, but nothing may run twice.
+    pub fn tests_the_ledger(self) -> bool {
+        matches!(
+            self,
+            Mutant::Node(Mistake::NoLedger | Mistake::DropEdge | Mistake::AddStart | Mistake::EraseHistory)
+        )
+    }
+}
 
 impl fmt::Display for Mutant {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {

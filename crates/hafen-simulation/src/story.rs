@@ -176,6 +176,7 @@ pub fn promise(invariant: Invariant) -> &'static str {
         Invariant::OffIsOff => "a host that is said to be off is off",
         Invariant::AdviceIsSafe => "who does what the status advises starts nothing twice",
         Invariant::AlarmsAreTrue => "what is told to have run twice did",
+        Invariant::PlansAreAdmitted => "no plan asks for a second copy of a resource",
         Invariant::Sound => "the program does not fail by itself",
     }
 }

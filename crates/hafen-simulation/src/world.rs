@@ -381,6 +381,17 @@ impl World {
     }
 
     fn violate(&mut self, invariant: Invariant, text: impl Into<String>) {
+        let is_double_run = matches!(
+            invariant,
+            Invariant::AtMostOneActive
+                | Invariant::RemoteRunsOnce
+                | Invariant::AdviceIsSafe
+                | Invariant::OffIsOff
+                | Invariant::Sound
+        );
+        if self.mutant.is_some_and(Mutant::tests_the_ledger) && !is_double_run {
+            return;
+        }
         let text = text.into();
         self.note(None, format_args!("VIOLATION of {invariant}: {text}"));
         if self.violation.is_none() {

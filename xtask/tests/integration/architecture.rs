@@ -6,7 +6,7 @@ use std::process::Command;
 use crate::common::sources;
 
 /// A crate may depend only on crates before it.
-const ORDER: [&str; 26] = [
+const ORDER: [&str; 27] = [
     "hafen-testing",
     "hafen-cib",
     "hafen-scheduler",
@@ -15,6 +15,7 @@ const ORDER: [&str; 26] = [
     "hafen-vm",
     "hafen-crm",
     "hafen-site",
+    "hafen-ownership",
     "hafen-protocol",
     "hafen-node",
     "hafen-simulation",
@@ -35,13 +36,14 @@ const ORDER: [&str; 26] = [
     "hafen-cli",
 ];
 
-const PURE: [&str; 8] = [
+const PURE: [&str; 9] = [
     "hafen-cib",
     "hafen-scheduler",
     "hafen-reports",
     "hafen-vm",
     "hafen-crm",
     "hafen-site",
+    "hafen-ownership",
     "hafen-protocol",
     "hafen-node",
 ];

@@ -13,7 +13,8 @@ pub(crate) fn went_unanswered(history: &ResourceHistory) -> bool {
 /// What a new session takes over from the last one: attributes, and the resources that run, without their monitors. A resource that is
 /// not probed there would else be taken for stopped.
 pub(crate) fn inherited(last: HostStatus) -> HostStatus {
-    let HostStatus { mut resources, attributes, .. } = last;
+    let HostStatus { mut resources, attributes, mut claims, .. } = last;
+    claims.doubt_all();
     resources.retain(|_, history| {
         let is_certain =
             history.pending.values().all(|order| order.interval_ms > 0) && !went_unanswered(history);
@@ -21,5 +22,5 @@ pub(crate) fn inherited(last: HostStatus) -> HostStatus {
         forget_watches(history);
         is_certain && is_active(history)
     });
-    HostStatus { resources, attributes, ..HostStatus::default() }
+    HostStatus { resources, attributes, claims, ..HostStatus::default() }
 }

@@ -29,7 +29,9 @@ impl Node {
         let absent: Vec<(&HostId, &String)> = configured.iter().filter(|(host, _)| !in_ring(host)).collect();
         // Where several are off for good, a human vouches for one after the other.
         let next = absent.iter().find(|(host, _)| !self.gone_for_good.contains(host)).or(absent.first());
-        let Some((_, next)) = next else { return "the bus has not said that there is one".to_owned() };
+        let Some(&(&next_host, next)) = next else {
+            return "the bus has not said that there is one".to_owned();
+        };
         let names = absent.iter().map(|(_, uname)| uname.as_str()).collect::<Vec<_>>().join(", ");
         let situation = if absent.len() + 1 == configured.len() {
             let look = advice_list.add(Advice::LookAtNetwork);
@@ -37,6 +39,11 @@ impl Node {
         } else {
             format!("{names} must come back, so that a majority of the hosts is here.")
         };
+        if self.would_outlive_watchdog(next_host) {
+            return format!(
+                "{situation} Watchdogs are the only fencing, so fewer than half of the hosts cannot go on alone."
+            );
+        }
         let way_out = advice_list.add(Advice::ProceedWithout { host: (*next).clone() });
         format!("{situation} {way_out}")
     }

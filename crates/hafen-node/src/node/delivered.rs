@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use hafen_protocol::client::LEFT_RUNNING;
 use hafen_protocol::handover::Step;
 use hafen_protocol::message::{Change, Execute, Message, OperationResult, Operator};
 use hafen_protocol::remote::executor_name;
@@ -27,6 +26,8 @@ impl Node {
     pub(super) fn ordered(&mut self, in_order: InOrder, from: MemberId, position: u64, message: Message) {
         let by_coordinator = self.membership.coordinator == Some(from);
         self.pulse.heard(from.host);
+        #[cfg(feature = "mistakes")]
+        self.sabotage_history(in_order, position);
         match message {
             Message::Hello(_) => {}
             Message::Synchronised => self.member_synchronised(in_order, from),
@@ -47,9 +48,13 @@ impl Node {
             Message::DiskFailed { reason } => self.member_disk_failed(from, reason),
             Message::DiskHealthy => self.member_disk_healthy(from),
             Message::Started if by_coordinator => self.replica.change(in_order).seasoned = true,
-            Message::Settled { position } if by_coordinator => self.requests.settled(position),
+            Message::Settled { position } if by_coordinator => {
+                self.requests.settled(position);
+                self.admission.settled();
+            }
             Message::Shutdown { host } if by_coordinator => self.shutdown_ordered(host),
             Message::Execute(order) if by_coordinator => self.execute_delivered(in_order, position, *order),
+            Message::Received { position } => self.orders_received(from.host, position),
             Message::Result(result) => self.operation_result_delivered(in_order, from, position, &result),
             Message::Forget { host, resource, operation, transition_key } => {
                 self.forget_delivered(
@@ -166,20 +171,6 @@ impl Node {
         }
     }
 
-    fn execute_delivered(&mut self, in_order: InOrder, position: u64, order: Execute) {
-        self.machine_ordered(in_order, &order);
-        let Some(record) = self.replica.change(in_order).hosts.get_mut(&order.host) else { return };
-        history::record_pending(&mut record.status, &order);
-        self.expect_arrival(in_order, &order);
-        self.replica.change(in_order).handover_ordered(&order);
-        self.requests.unsettled_quietly(position);
-        self.log_drain(&order);
-        if order.host == self.me().host {
-            self.log_execute(&order);
-            self.run_here(order);
-        }
-    }
-
     /// A migration begins: from now on the resource may be at its target.
     pub(super) fn expect_arrival(&mut self, in_order: InOrder, order: &Execute) {
         let record = self
@@ -228,6 +219,7 @@ impl Node {
         }
         let start_failure_is_fatal = self.start_failure_is_fatal();
         self.planner.refreshing.remove(&(from.host, result.order.resource.clone()));
+        self.record_evidence(in_order, from.host, result);
         let is_for_history = !self.handover_result_delivered(in_order, position, result);
         let Some(record) = self.replica.change(in_order).hosts.get_mut(&from.host) else { return };
         record.status.results_through = result.sequence;
@@ -303,6 +295,7 @@ impl Node {
             }
             None => {
                 history::forget(record.status, resource);
+                self.replica.change(in_order).drop_abandoned_claims();
                 self.replica.change(in_order).asked_again(host, resource);
                 if transition_key.is_none() {
                     self.planner.refreshing.insert((host, resource.to_string()));
@@ -386,47 +379,6 @@ impl Node {
         let uname = record.uname.clone();
         let event = self.log_loss(&uname, &Loss::Unclean, &cause);
         self.request_replan(position, Cause::of_event(format!("{uname}: {cause}"), event));
-    }
-
-    fn member_leaves(&mut self, in_order: InOrder, from: MemberId, position: u64) {
-        let left = self.runs_on_at_leave(from.host);
-        if left.is_empty() {
-            self.replica.change(in_order).release_remotes(from.host);
-        }
-        if let Some(record) = self.replica.change(in_order).hosts.get_mut(&from.host) {
-            if left.is_empty() {
-                record.state = HostState::Down { proof: None };
-                record.status = hafen_protocol::message::HostStatus::default();
-            } else {
-                record.state = HostState::DaemonLost;
-                record.status.attributes.remove("shutdown");
-                record.status.attributes.remove(hafen_scheduler::SHUTDOWN_ALL);
-                record.status.attributes.insert(LEFT_RUNNING.to_owned(), left.join(", "));
-            }
-        }
-        let name = self.replica.uname(from.host);
-        let event = self.log(events::left(&name, &left));
-        if from == self.me() {
-            self.left();
-            // Before the daemon ends: its next run must not find the wish to leave again.
-            self.remember();
-            let reason = "left the cluster in good order".to_string();
-            self.outputs.push_back(Output::Bus(hafen_protocol::Transmission::Leave));
-            self.outputs.push_back(Output::Exit { reason });
-        }
-        self.request_replan(position, Cause::of_event(format!("{name} left"), event));
-    }
-
-    /// The resources that keep running on a host that leaves, as in maintenance mode: the cluster does not stop what it does not
-    /// manage. They must not start elsewhere.
-    fn runs_on_at_leave(&self, host: HostId) -> Vec<String> {
-        let Some(record) = self.replica.hosts.get(&host) else { return Vec::new() };
-        let can_fence = |name: &str| {
-            let resource = self.replica.cib().resource(name);
-            resource.is_some_and(|resource| resource.is_fencing_device())
-        };
-        let running = record.status.resources.iter().filter(|(_, history)| history::is_active(history));
-        running.map(|(name, _)| name.clone()).filter(|name| !can_fence(name)).collect()
     }
 
     fn operator_asks(&mut self, in_order: InOrder, from: MemberId, operator: Operator, position: u64) {

@@ -10,7 +10,7 @@ impl Node {
     /// Fences lost hosts while operations of an earlier plan are still under way on others. The next plan finds them off.
     pub(super) fn step_early_fencing(&mut self) {
         let waits = self.planner.driver.as_ref().is_some_and(|driver| driver.aborted().is_some())
-            || self.planner.driver.is_none() && self.replica.awaited_operations() > 0;
+            || self.planner.driver.is_none() && self.replica.awaited_operations(self.quorate()) > 0;
         let is_due = self.planner.fences_early_at().is_some_and(|at| self.now.monotonic_ms >= at);
         if !waits || !is_due || !self.quorate() {
             return;

@@ -187,7 +187,7 @@ impl Node {
         let cib = self.live_cib();
         let facts = hafen_scheduler::fencing_facts(&cib, self.now.wall_ms / 1000);
         let remotes =
-            self.replica.managed_remotes().into_iter().filter(|name| self.machine_of(name).is_none());
+            self.replica.managed_remotes().into_iter().filter(|name| self.replica.machine_of(name).is_none());
         let hosts = self.replica.hosts.values().map(|record| record.uname.as_str());
         let hosts: Vec<String> = hosts.chain(remotes).map(str::to_owned).collect();
         fence_devices::checks(&cib, &facts, &hosts, &self.identity.uname)

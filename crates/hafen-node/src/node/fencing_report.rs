@@ -22,7 +22,13 @@ impl Node {
         let lost = lost.filter(|(_, record)| matches!(record.state, HostState::Unclean { .. }));
         let gap = |(&host, record): (&HostId, &HostRecord)| {
             let (name, trouble) = (&record.uname, self.fencing_trouble(host)?);
-            let way_out = advice_list.add(Advice::ConfirmOff { host: name.clone() });
+            let way_out = match self.membership.in_ring(host) {
+                true => format!(
+                    "Corosync still sees {name}, so it is on. Start hafen on it. {}",
+                    advice_list.add(Advice::Restart { host: name.clone() })
+                ),
+                false => advice_list.add(Advice::ConfirmOff { host: name.clone() }),
+            };
             Some(ProtectionGap {
                 extent: GapExtent::Off,
                 what: format!(

@@ -176,18 +176,26 @@ impl Node {
 
     /// Orders an action outside of any plan, with the parameters of a migration.
     fn order_step(&mut self, host: HostId, task: &str, migration: Execute) {
+        let mut order = Execute { host, task: task.to_owned(), ..migration };
+        order.meta.retain(|name, _| name.starts_with("migrate_"));
+        // No plan paces these orders, so a refused one would be sent again at once.
+        if self.check_before_sending(&order).is_none() {
+            self.order_outside_plan(order, task, 0);
+        }
+    }
+
+    /// Orders an action that belongs to no plan, with the host and the parameters of `like`.
+    pub(super) fn order_outside_plan(&mut self, like: Execute, task: &str, expected_rc: i32) {
         self.planner.step_number += 1;
         let (number, transition) = (FIRST_STEP_NUMBER + self.planner.step_number, self.planner.transition);
         let mut order = Execute {
-            host,
             task: task.to_owned(),
             timeout_ms: u64::from(Step::TIMEOUT_SECONDS) * 1000,
-            operation_key: format!("{}_{task}_0", migration.resource),
-            transition_key: format!("{number}:{transition}:0:{}", self.settings.transition_uuid),
+            operation_key: format!("{}_{task}_0", like.resource),
+            transition_key: format!("{number}:{transition}:{expected_rc}:{}", self.settings.transition_uuid),
             ordered_at: self.now.epoch_seconds(),
-            ..migration
+            ..like
         };
-        order.meta.retain(|name, _| name.starts_with("migrate_"));
         order.meta.insert("timeout".to_owned(), order.timeout_ms.to_string());
         self.multicast(&Message::Execute(Box::new(order)));
     }

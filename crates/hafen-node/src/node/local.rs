@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use hafen_ownership::Admitted;
 use hafen_protocol::CopyOnChange;
 use hafen_protocol::client::LEFT_RUNNING;
 use hafen_protocol::message::{Execute, FenceResult, HostStatus, Message, OperationResult};
@@ -13,7 +14,7 @@ use crate::events;
 use crate::history;
 use crate::membership::Phase;
 use crate::properties::watchdog_limit_ms;
-use crate::replica::Replica;
+use crate::replica::{Replica, site_of};
 
 /// Names a recurring operation.
 type RecurringKey = (String, String, u64);
@@ -56,7 +57,7 @@ pub(super) struct Local {
     /// Whether this view was greeted.
     greeted: bool,
     /// Orders that wait for the executor.
-    runs: VecDeque<Execute>,
+    runs: VecDeque<Admitted<Execute>>,
     recurring: BTreeMap<RecurringKey, CopyOnChange<Execute>>,
     /// Results that did not come back in the total order yet, by their numbers.
     results: BTreeMap<u64, OperationResult>,
@@ -85,6 +86,7 @@ impl Local {
             && let Some(record) = replica.hosts.get_mut(&identity.host)
         {
             record.status = recalled.status;
+            crate::claims::derive_missing(&mut record.status);
             // It was the earlier run that was to leave; this one was started.
             record.status.attributes.remove("shutdown");
             record.status.attributes.remove(LEFT_RUNNING);
@@ -211,21 +213,24 @@ impl Node {
             .status
             .orders()
             .filter(|order| order.interval_ms == 0 && !known.contains(order.transition_key.as_str()))
+            .filter(|order| !self.admission.holds(order))
             .cloned()
             .collect();
         if first && let Some(status) = self.replica.own_status(mine) {
             for order in accepted.iter().filter(|order| order.interval_ms == 0) {
                 let history = status.of_order(order).and_then(|status| status.resources.get(&order.resource));
                 if !history.is_some_and(|history| history.pending.contains_key(&order.operation_key)) {
-                    history::record_pending(status, order);
+                    history::assume(status, order);
                 }
             }
-            lost.iter().for_each(|order| history::drop_pending(status, order));
+            lost.iter().for_each(|order| history::withdraw(status, order));
         }
         for order in lost {
             if first {
                 self.log(events::never_began(&order, &self.identity.uname));
-            } else {
+            } else if let Some(site) = self.replica.place(site_of(&order))
+                && let Some(order) = site.status.claims.readmit(order)
+            {
                 self.run_here(order);
             }
         }
@@ -243,7 +248,7 @@ impl Node {
             .filter(|(key, _)| !held.contains(*key))
             .map(|(_, order)| Execute::clone(order))
             .collect();
-        for order in missing {
+        for order in missing.into_iter().filter_map(Admitted::without_claim) {
             self.outputs.push_back(Output::Run(Box::new(order)));
         }
         for (resource, task, interval_ms) in held {
@@ -260,7 +265,7 @@ impl Node {
     }
 
     /// Runs an order here; remembered before the executor hears of it.
-    pub(super) fn run_here(&mut self, order: Execute) {
+    pub(super) fn run_here(&mut self, order: Admitted<Execute>) {
         if !self.local.connected {
             self.local.runs.push_back(order);
             return;
@@ -269,7 +274,7 @@ impl Node {
             self.cancel_recurring(&order.executor_name());
         }
         if order.interval_ms > 0 {
-            self.local.recurring.insert(recurring_key(&order), order.clone().into());
+            self.local.recurring.insert(recurring_key(&order), Execute::clone(&order).into());
         }
         self.remember();
         self.outputs.push_back(Output::Run(Box::new(order)));
@@ -359,16 +364,16 @@ impl Node {
         }
     }
 
-    /// Whether no resource is active on this host, or may have arrived here, as far as it knows.
+    /// Whether the ownership ledger has no claim for this host.
     pub(super) fn runs_nothing(&self) -> bool {
         !self
             .replica
             .hosts
             .get(&self.me().host)
-            .is_some_and(|record| history::may_run_something(&record.status))
+            .is_some_and(|record| record.status.claims.may_run_something())
     }
 
-    /// Whether the executor has reported what it holds, and no resource is active, starting or arriving on this host.
+    /// Whether the executor has reported what it holds, and the ownership ledger has no claim for this host.
     #[must_use]
     pub fn runs_nothing_for_certain(&self) -> bool {
         self.local.knows_its_host() && self.runs_nothing()

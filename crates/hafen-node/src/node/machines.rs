@@ -30,7 +30,7 @@ impl Node {
     /// What `hafen shutdown --all` wants of this host, once nothing is left to stop anywhere. Until then the others need its vote.
     pub fn shutdown_due(&self) -> Option<&str> {
         let wish = self.replica.hosts.get(&self.me().host)?.status.attributes.get(SHUTDOWN_ALL)?;
-        let is_idle = self.present_hosts().all(|record| !history::may_run_something(&record.status));
+        let is_idle = self.present_hosts().all(|record| !record.status.claims.may_run_something());
         (is_idle || self.is_settled()).then_some(wish)
     }
 
@@ -74,8 +74,7 @@ impl Node {
     pub(super) fn end_overdue_drains(&self, cib: &mut Cib) {
         for (_, record) in self.replica.hosts.iter().filter(|(host, _)| self.drain_left_ms(**host) == Some(0))
         {
-            for (resource, _) in record.status.resources.iter().filter(|(_, one)| history::may_be_active(one))
-            {
+            for resource in record.status.claims.raised() {
                 switch_off(cib, resource.split(':').next().unwrap_or(resource), "allow-migrate");
             }
         }

@@ -17,6 +17,11 @@ use crate::testing::Mistake;
 /// More terms than a host that is absent can have gone through alone.
 const ABSENT_TERMS_MAXIMUM: u64 = 1_000_000;
 
+/// Why `proceed-without` is refused for a minority that only watchdogs fence, and what helps instead.
+const WATCHDOG_NEEDS_HALF: &str = "fewer than half of the hosts cannot go on while watchdogs are the only fencing, because \
+     the others could come back unseen, take these hosts for reset, and start their resources again";
+const WATCHDOG_WAY_OUT: &str = "Start one of the missing hosts";
+
 /// A human's word about a host.
 #[derive(Debug)]
 pub(super) struct Word {
@@ -78,7 +83,8 @@ impl Node {
             self.log(events::word_too_old(&name, origin));
             return false;
         }
-        if self.answers(host) {
+        // A release without the ledger accepts the confirmation for a host in the ring, and all members must agree.
+        if self.answers(host) || self.membership.in_ring(host) && self.all_have_ledger() {
             return false;
         } else if self.replica.remote_name(host).is_some() {
             self.replica.change(in_order).remote_is_off(&name, Some(ProofLevel::Human), wall_ms);
@@ -146,6 +152,20 @@ impl Node {
         self.outputs.push_back(Output::Bus(Transmission::ProceedWithout(self.gone_for_good.clone())));
     }
 
+    /// Whether going on without a host would leave out a majority that relies on this host's watchdog. With quorum by an operator's
+    /// confirmation this host keeps feeding it, so the majority's wait would prove nothing.
+    pub(super) fn would_outlive_watchdog(&self, host: HostId) -> bool {
+        let (properties, configured) = (self.replica.properties(), &self.replica.configured);
+        let has_device =
+            self.replica.cib().fencing_devices().any(|device| device.is_enabled() && !device.is_watchdog());
+        let left_out =
+            configured.keys().filter(|other| **other == host || !self.membership.in_ring(**other)).count();
+        properties.fencing_enabled
+            && properties.watchdog_device_timeout_ms > 0
+            && !has_device
+            && left_out * 2 > configured.len()
+    }
+
     /// Asks that the cluster goes on without a host; a host that is here is refused.
     pub(super) fn ask_to_proceed(&mut self, request: u64, name: &str, origin: String) {
         let Some(host) = self.replica.host_by_name(name) else { return self.refuse_host(request, name) };
@@ -153,6 +173,9 @@ impl Node {
         if here || host == self.me().host {
             let text = format!("{name} is here: it is in the cluster's ring");
             return self.refuse(request, "present", text, "stop it, or fence it with `hafen fence now`");
+        }
+        if self.would_outlive_watchdog(host) {
+            return self.refuse(request, "invalid", WATCHDOG_NEEDS_HALF.to_owned(), WATCHDOG_WAY_OUT);
         }
         let wall_ms = self.now.wall_ms;
         let run = self.known_run(host);
@@ -171,6 +194,15 @@ impl Node {
                 if is_remote { "a host is connected to it" } else { "its daemon is a member of the cluster" };
             let text = format!("{name} is not off: {why}");
             return self.refuse(request, "present", text, "stop it, or fence it with `hafen fence now`");
+        }
+        if self.membership.in_ring(host) {
+            let text = format!("{name} is not off: Corosync still sees it");
+            return self.refuse(
+                request,
+                "present",
+                text,
+                "start hafen on it, or cut its power and try again",
+            );
         }
         let wall_ms = self.now.wall_ms;
         let run = self.known_run(host);

@@ -126,7 +126,7 @@ impl Node {
 
     /// Whether what an earlier plan ordered has ended. A host that never answers becomes unclean.
     pub(super) fn earlier_orders_ended(&mut self) -> bool {
-        if self.replica.awaited_operations() == 0 {
+        if self.replica.awaited_operations(self.quorate()) == 0 {
             self.planner.awaiting_since = None;
             return true;
         }

@@ -9,9 +9,8 @@ use super::overdue::ANSWER_MARGIN_MS;
 use crate::api::Output;
 use crate::driver::{Command, Driver, DriverSettings};
 use crate::events::{self, Transition};
-use crate::history;
 use crate::properties;
-use crate::replica::{HostRecord, HostState};
+use crate::replica::HostState;
 
 /// A plan that does the same as the one before is held back, at first this long, in milliseconds.
 pub(super) const REPEAT_PAUSE_MS: u64 = 1_000;
@@ -107,7 +106,7 @@ impl Node {
             self.planner.ready_since = None;
             let mut members = self.replica.hosts.values().filter(|record| record.state == HostState::Member);
             return self.local.was_seasoned()
-                || members.any(|record| history::may_run_something(&record.status));
+                || members.any(|record| record.status.claims.may_run_something());
         }
         let since = *self.planner.ready_since.get_or_insert(self.now.monotonic_ms);
         let is_here = |host: &HostId| {
@@ -131,7 +130,7 @@ impl Node {
         })
     }
 
-    /// Without quorum nothing is recovered from another part, and nothing begins on a host that has not seen quorum
+    /// Without quorum no VM is handed over, and nothing begins on a host that has not seen quorum
     /// since its daemon started: those who have quorum may know it as proven off, and start elsewhere what runs there.
     pub(super) fn forbidden_without_quorum(&self, command: &Command) -> Option<String> {
         let Command::Execute(order) = command else { return None };
@@ -146,33 +145,11 @@ impl Node {
             "start" | "promote" => Some(order.host),
             _ => self.replica.target_of(order),
         }?;
-        if self.may_run_elsewhere(&order.resource) {
-            return Some(format!("{} may run on a host of another part", order.resource));
-        }
+
         let hellos = &self.membership.hellos;
         let known = hellos.iter().any(|(member, hello)| member.host == target && hello.quorate_ring > 0);
         let name = self.replica.uname(target);
         (!known).then(|| format!("{name} has not seen quorum since its daemon started"))
-    }
-
-    /// Whether a resource may run, or may have arrived, on a host that is unaccounted for. It may wherever nobody here has heard that it
-    /// does not, unless quorum is ignored.
-    fn may_run_elsewhere(&self, resource: &str) -> bool {
-        let ignores = self.replica.properties().ignores_quorum();
-        let is_lost = |record: &&HostRecord| {
-            matches!(record.state, HostState::Unclean { .. } | HostState::DaemonLost | HostState::Unseen)
-        };
-        if !ignores && self.replica.managed_remotes().into_iter().any(|name| self.is_doubted(name)) {
-            return true;
-        }
-        self.replica.hosts.values().filter(is_lost).any(|record| {
-            let history = record.status.resources.get(resource);
-            let is_stopped =
-                history.is_some_and(|one| !one.operations.is_empty() && history::is_found_stopped(one));
-            history.is_some_and(history::may_be_active)
-                || record.status.arriving.contains_key(resource)
-                || !is_stopped && !ignores
-        })
     }
 
     /// Plans, when there is a reason and nothing of an earlier plan is under way.
@@ -208,6 +185,8 @@ impl Node {
         let mut plan = self.plan_around_failed_migrations(&mut cib, now);
         self.ask_remotes_first(&mut plan);
         self.look_first(&mut plan);
+        #[cfg(feature = "mistakes")]
+        self.sabotage_plan(&mut plan);
         self.planner.warnings = plan.warnings.clone();
         self.planner.unfenceable.clear();
         let interval_ms = properties::recheck_interval_ms(self.replica.cib());

@@ -68,6 +68,8 @@ pub(super) struct Planner {
     pub(super) handover_pauses: super::handovers::Pauses,
     /// What was forgotten to be looked for anew, and was not found yet.
     pub(super) refreshing: super::refresh::Refreshing,
+    /// The resources that were refreshed so that their host can leave.
+    pub(super) refreshed_to_leave: BTreeSet<(HostId, String)>,
     /// The hosts that were told to look again at a resource.
     pub(super) doubles_asked: BTreeSet<(HostId, String)>,
     /// Hosts that the plan wants fenced and that nothing can fence, and why.

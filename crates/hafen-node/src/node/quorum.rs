@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use hafen_cib::views::{Resource, ResourceKind};
 use hafen_cib::{Cib, Element};
+use hafen_ownership::{Claim, Role};
 
 use super::Node;
 use super::log::Cause;
 use crate::events;
-use crate::history::may_be_active;
 use crate::membership::Phase;
 use crate::replica::{HostRecord, HostState};
 
@@ -81,7 +81,7 @@ impl Node {
             |record: &&HostRecord| matches!(record.state, HostState::Unclean { .. } | HostState::DaemonLost);
         let is_here = |id: &&str| {
             let mut present = self.replica.hosts.values().filter(|record| record.state == HostState::Member);
-            present.any(|record| record.status.resources.get(*id).is_some_and(may_be_active))
+            present.any(|record| record.status.claims.claim(id, Role::Started) > Claim::Incoming)
         };
         let tops = self.replica.cib().top_resources().filter(|one| one.kind() != ResourceKind::Clone);
         let affected: BTreeSet<&str> = tops

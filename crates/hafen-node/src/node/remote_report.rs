@@ -6,7 +6,6 @@ use hafen_protocol::message::ProofLevel;
 
 use super::Node;
 use super::advice::AdviceList;
-use crate::history;
 use crate::replica::{HostState, Standing};
 
 impl Node {
@@ -18,7 +17,7 @@ impl Node {
         let permanent = self.node_attributes(name);
         let has =
             |name: &str| permanent.get(name).is_some_and(|value| hafen_scheduler::score::is_true(value));
-        let machine = self.machine_of(name);
+        let machine = self.replica.machine_of(name);
         let mut host = None;
         let (state, reason) = match self.replica.standing(name) {
             Standing::Connected(_, record, _) => {
@@ -57,14 +56,14 @@ impl Node {
     pub(super) fn last_seen_on_remote(&self, resource: &str) -> Option<&str> {
         self.replica.managed_remotes().into_iter().find(|name| {
             let Standing::Doubted(Some(last)) = self.replica.standing(name) else { return false };
-            last.status.resources.get(resource).is_some_and(history::may_be_active) && self.is_doubted(name)
+            last.status.claims.may_run(resource) && self.is_doubted(name)
         })
     }
 
     /// Remote nodes that are lost and cannot be fenced.
     pub(super) fn unfenced_remotes(&self, advice_list: &mut AdviceList) -> Vec<ProtectionGap> {
         let is_lost = |name: &&str| match self.replica.standing(name) {
-            _ if self.machine_of(name).is_some() => false,
+            _ if self.replica.machine_of(name).is_some() => false,
             Standing::Empty(..) => false,
             Standing::Connected(..) | Standing::Doubted(_) => self.replica.connection_has_failed(name),
         };

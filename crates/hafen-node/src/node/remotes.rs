@@ -14,7 +14,7 @@ use super::replicated::InOrder;
 use crate::driver::probe_of;
 use crate::history;
 use crate::properties::Remote;
-use crate::replica::{HostRecord, HostState, Standing};
+use crate::replica::{HostState, Standing};
 use crate::testing::Mistake;
 
 /// The pause before a connection that could not be made is tried again, unless it has a `reconnect_interval`, in milliseconds.
@@ -41,18 +41,10 @@ fn starts(plan: &Plan, resource: &str) -> bool {
 }
 
 impl Node {
-    /// The resource that a guest node is.
-    pub(super) fn machine_of(&self, name: &str) -> Option<&str> {
-        match self.replica.properties().remotes.get(name) {
-            Some(remote) => remote.connection.machine.as_deref(),
-            None => self.replica.last_container(name),
-        }
-    }
-
     /// Whether nobody knows what runs on a node. A guest runs nothing without its machine.
     pub(super) fn is_doubted(&self, name: &str) -> bool {
         matches!(self.replica.standing(name), Standing::Doubted(_))
-            && self.machine_of(name).is_none_or(|machine| self.replica.may_be_active_here(machine))
+            && self.replica.machine_of(name).is_none_or(|machine| self.replica.may_be_active_here(machine))
     }
 
     /// How long the connection to a remote node is not tried yet, in milliseconds.
@@ -133,10 +125,12 @@ impl Node {
     /// The machine of a guest that does not answer stops without waiting for the connection's stop, which a hanging monitor holds up.
     fn stop_silent_guests_at_once(&self, plan: &mut Plan) {
         let is_silent =
-            |name: &str| self.machine_of(name).is_some() && self.replica.connection_has_failed(name);
+            |name: &str| self.replica.machine_of(name).is_some() && self.replica.connection_has_failed(name);
         let closings: BTreeMap<u32, String> = (plan.actions.iter())
             .filter_map(|action| match operation(action)? {
-                (name, "stop") if is_silent(name) => Some((action.id, self.machine_of(name)?.to_owned())),
+                (name, "stop") if is_silent(name) => {
+                    Some((action.id, self.replica.machine_of(name)?.to_owned()))
+                }
                 _ => None,
             })
             .collect();
@@ -154,7 +148,7 @@ impl Node {
             return !matches!(self.replica.standing(&node.uname), Standing::Empty(..));
         }
         let is_unknown = |name: &str| matches!(self.replica.standing(name), Standing::Doubted(_));
-        match (task, self.guest_in(resource)) {
+        match (task, self.replica.guest_in(resource)) {
             ("start", None) => {
                 self.replica.properties().remotes.contains_key(resource) && self.is_doubted(resource)
             }
@@ -162,14 +156,6 @@ impl Node {
             (_, Some(guest)) => is_probe && is_unknown(guest),
             _ => false,
         }
-    }
-
-    /// The guest node that a resource is.
-    fn guest_in(&self, machine: &str) -> Option<&str> {
-        let mut remotes = self.replica.properties().remotes.iter();
-        remotes
-            .find(|(_, remote)| remote.connection.machine.as_deref() == Some(machine))
-            .map(|(name, _)| name.as_str())
     }
 
     /// Adds to an order how its node is called. An error says why it cannot be carried out.
@@ -215,8 +201,7 @@ impl Node {
     /// The link to the remote node that runs a container. It is empty where a host does: the connection is on that host, too.
     fn link_to_runner(&self, container: &str) -> Link {
         let mut remotes = self.replica.hosts.values().flat_map(|record| record.status.remotes.values());
-        let runner =
-            remotes.find(|remote| remote.status.resources.get(container).is_some_and(history::is_active));
+        let runner = remotes.find(|remote| remote.status.claims.may_run(container));
         runner.map(|remote| remote.link.clone()).unwrap_or_default()
     }
 
@@ -234,72 +219,6 @@ impl Node {
         {
             order.meta.insert(LEAVES_EMPTY.to_owned(), "true".to_owned());
         }
-    }
-
-    /// Why a resource must not be started now: it may run on a node that cannot be asked. The scheduler takes a guest without a
-    /// connection for empty, also while its machine migrates or cannot be touched.
-    pub(super) fn may_run_on_remote(&self, order: &Execute, plan: &Plan) -> Option<String> {
-        let resource = &order.resource;
-        let is_exclusive =
-            order.task == "promote" || order.task == "start" && self.replica.runs_once(resource);
-        if !is_exclusive || order.is_of_connection() {
-            return None;
-        }
-        let may_run = |name: &&str| {
-            let (last, is_silent) = match self.replica.standing(name) {
-                Standing::Connected(_, _, remote) if self.is_held_in_silence(name) => (Some(remote), true),
-                Standing::Doubted(last) => (last, false),
-                Standing::Connected(..) | Standing::Empty(..) => return false,
-            };
-            let history = last.and_then(|last| last.status.resources.get(resource));
-            let awaits_stop = history.is_some_and(|one| history::awaits_stop(one));
-            let is_stopped = !awaits_stop
-                && history.is_some_and(|one| history::is_found_stopped(one) && one.pending.is_empty());
-            let primitive =
-                self.replica.properties().remotes.get(*name).and_then(|remote| remote.primitive.as_ref());
-            let is_its_own = |id: &String| resource.split(':').next() == Some(id);
-            // A container runs nothing but its bundle's primitive.
-            let is_container = primitive.is_some() || self.replica.last_container(name).is_some();
-            match self.machine_of(name) {
-                Some(_) if is_container && history.is_none() && !primitive.is_some_and(is_its_own) => false,
-                Some(machine) => {
-                    !is_stopped
-                        && self.guest_in(resource).is_none()
-                        && (is_silent || self.is_doubted(name) || self.awaits_stop(machine))
-                }
-                None if is_silent => !is_stopped,
-                None if !self.fencing_enabled() => false,
-                // The plan has only what the connection needs.
-                None if starts(plan, name) => awaits_stop || history.is_some_and(history::may_be_active),
-                None => !is_stopped,
-            }
-        };
-        self.replica
-            .managed_remotes()
-            .into_iter()
-            .find(may_run)
-            .map(|name| format!("{resource} may run on {name}"))
-    }
-
-    /// Whether a machine has failed on a host that is not lost, and was not stopped since.
-    fn awaits_stop(&self, machine: &str) -> bool {
-        let mut places =
-            self.replica.places().filter(|place| !matches!(place.state, HostState::Unclean { .. }));
-        places.any(|place| place.status.resources.get(machine).is_some_and(|one| history::awaits_stop(one)))
-    }
-
-    /// Whether a host that is no member holds the connection to a node, or is taking it over. Plans do not look at that node.
-    fn is_held_in_silence(&self, name: &str) -> bool {
-        let mut silent = self
-            .replica
-            .hosts
-            .values()
-            .filter(|record| record.is_present() && record.state != HostState::Member);
-        silent.any(|HostRecord { status, .. }| {
-            status.remotes.contains_key(name)
-                || status.arriving.contains_key(name)
-                || status.resources.get(name).is_some_and(history::may_be_active)
-        })
     }
 
     /// A machine that is told to start runs nothing yet.
@@ -344,7 +263,7 @@ impl Node {
 
     /// The stop that ends a live migration leaves the guest running.
     fn guest_is_off(&mut self, in_order: InOrder, machine: &str, wall_ms: u64) {
-        let guest = self.guest_in(machine).filter(|_| !self.replica.may_be_active_here(machine));
+        let guest = self.replica.guest_in(machine).filter(|_| !self.replica.may_be_active_here(machine));
         if let Some(guest) = guest.map(str::to_owned) {
             self.replica.change(in_order).remote_is_off(&guest, None, wall_ms);
             self.local.mark_dirty();

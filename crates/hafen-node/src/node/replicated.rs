@@ -38,7 +38,7 @@ impl Replicated {
         &mut self.0
     }
 
-    /// The status of this member's own host, for what its executor has to add before the member greets with it.
+    /// The status of this member's own host, for what it has to add or take back before it greets with it.
     pub(super) fn own_status(&mut self, host: HostId) -> Option<&mut HostStatus> {
         self.0.hosts.get_mut(&host).map(|record| &mut record.status)
     }

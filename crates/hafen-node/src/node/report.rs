@@ -288,6 +288,7 @@ impl Node {
             .any(|(_, broken)| broken.next.is_some() && broken.failure.order.resource == id);
         let lost_node = self.last_seen_on_remote(&id).filter(|_| hosts.is_empty());
         hosts.extend(lost_node.map(str::to_owned));
+        let claimed = if hosts.is_empty() { self.unconfirmed_sites(&id) } else { Vec::new() };
         let state = match doing.as_deref() {
             Some("start") => "starting",
             Some("stop") => "stopping",
@@ -299,10 +300,14 @@ impl Node {
             _ if !unseen.is_empty() && hosts.iter().all(|host| unseen.contains(&host.as_str())) => UNKNOWN,
             _ if !hosts.is_empty() && hosts.iter().all(|host| self.is_lost(host)) => UNKNOWN,
             _ if !hosts.is_empty() => "running",
+            _ if !claimed.is_empty() => UNKNOWN,
             _ if failed.is_some() => "failed",
             _ => "stopped",
         };
         let reason = match state {
+            UNKNOWN if !claimed.is_empty() => {
+                format!("it may run on {}, where no probe has shown that it is stopped", claimed.join(", "))
+            }
             UNKNOWN if hosts.is_empty() => format!("it may run on {}, not seen from here", unseen.join(", ")),
             UNKNOWN if self.quorate() => format!("last seen on {}, which is lost", hosts.join(", ")),
             UNKNOWN => "last seen there".to_owned(),
@@ -347,6 +352,7 @@ impl Node {
         }
         lines.extend(fence_devices::warnings(self.replica.cib()));
         lines.extend(self.failed_devices());
+        lines.extend(self.refusal_lines());
         if has_remote_nodes(self.replica.cib()) || !self.replica.closed.is_empty() {
             lines.extend(left_alone(live, self.now.epoch_seconds()));
         }

@@ -48,6 +48,7 @@ impl Node {
             frames: VecDeque::new(),
         });
         self.replica.fall_behind();
+        self.withdraw_unacknowledged();
         self.transport.reset();
         self.quorum.lost();
         self.planner.forget_plan();

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_protocol::HostId;
-use hafen_protocol::client::LEFT_RUNNING;
 use hafen_protocol::message::Message;
 use hafen_scheduler::{Action, ActionKind, FenceAction};
 
@@ -11,7 +10,7 @@ use super::Node;
 use super::log::Cause;
 use super::plan::REPEAT_PAUSE_MS;
 use crate::driver::{Command, Driver, Outcome};
-use crate::replica::{HostRecord, HostState, Standing};
+use crate::replica::{HostState, Standing};
 use crate::testing::Mistake;
 use crate::{events, history};
 
@@ -51,12 +50,17 @@ impl Node {
         }
     }
 
-    /// Whether the next plan goes ahead of an action: of a call to a node that does not answer, and without quorum of a fencing.
+    /// Whether the next plan goes ahead of an action: of a call to a node that does not answer, and without quorum of a fencing and of
+    /// the stop of that node's connection.
     fn need_not_end(&self, action: &Action) -> bool {
         match (&action.kind, &action.node) {
             (ActionKind::Fence { .. }, _) => !self.quorate(),
             (ActionKind::Resource { .. }, Some(node)) if action.router.is_some() => {
                 self.replica.connection_has_failed(&node.uname)
+            }
+            (ActionKind::Resource { resource, task, .. }, _) if task == "stop" && !self.quorate() => {
+                self.replica.properties().remotes.contains_key(&resource.id)
+                    && self.replica.connection_has_failed(&resource.id)
             }
             _ => false,
         }
@@ -85,7 +89,7 @@ impl Node {
             return true;
         }
         let said = match command {
-            Command::Execute(order) if let Some(why) = self.may_run_on_remote(&order, driver.plan()) => {
+            Command::Execute(order) if let Some(why) = self.would_strand(&order, driver.plan()) => {
                 driver.given_up(&order.transition_key, why);
                 true
             }
@@ -98,7 +102,15 @@ impl Node {
             }
             Command::Execute(mut order) => {
                 self.complete_for_machine(&mut order, driver.plan());
+                self.add_waiver(&mut order, driver.plan());
                 match self.complete_for_remote(&mut order, driver.plan()) {
+                    Ok(())
+                        if !self.all_have_ledger()
+                            && let Some(why) = self.check_before_sending(&order) =>
+                    {
+                        driver.given_up(&order.transition_key, why);
+                        true
+                    }
                     Ok(()) => self.multicast(&Message::Execute(order)),
                     Err(why) => {
                         driver.completed(&order.transition_key, Outcome::Failed(why));
@@ -163,38 +175,6 @@ impl Node {
                 .is_some_and(|name| matches!(self.replica.standing(name), Standing::Empty(..)))
     }
 
-    /// Why a host that runs nothing by the plan must stay: plans leave alone what may run on a host that does not speak for itself,
-    /// on all hosts.
-    fn cannot_leave(&self, host: HostId) -> Option<String> {
-        let name = self.replica.uname(host);
-        if !self.arrived_nothing(host) {
-            return Some(format!("{name} cannot leave yet: a migration may have brought it something"));
-        }
-        let leaving = &self.replica.hosts.get(&host)?.status.resources;
-        let runs = leaving.iter().filter(|(_, history)| history::is_active(history));
-        let mut silent =
-            self.replica.hosts.iter().filter(|(other, record)| **other != host && is_silent(record));
-        silent.find_map(|(_, other)| {
-            let may_run = |resource: &str| {
-                other
-                    .status
-                    .resources
-                    .get(resource)
-                    .is_some_and(|history| !history::is_found_stopped(history))
-            };
-            // A daemon that was stopped may never come back, and a clone is meant to run on both.
-            let was_stopped = other.status.attributes.contains_key(LEFT_RUNNING);
-            let matters = |resource: &str| !was_stopped || self.replica.runs_once(resource);
-            let (resource, _) = runs.clone().find(|(resource, _)| may_run(resource) && matters(resource))?;
-            Some(format!("{name} cannot leave yet: it runs {resource}, and {} may run it, too", other.uname))
-        })
-    }
-
-    /// Whether nothing is on its way to a host, or may have come there unseen: half of a migration whose source cannot tell.
-    pub(super) fn arrived_nothing(&self, host: HostId) -> bool {
-        self.replica.hosts.get(&host).is_none_or(|record| record.status.arriving.is_empty())
-    }
-
     /// Whether a step would end a recurring operation on a host that is no member at the coordinator's state, or change the record of a
     /// remote node that has none.
     fn is_left_alone(&self, command: &Command) -> bool {
@@ -222,9 +202,4 @@ impl Node {
         let values: BTreeMap<String, Option<String>> = names.into_iter().map(|name| (name, None)).collect();
         self.multicast(&Message::Attributes { host, values, transition_key: Some(transition_key) })
     }
-}
-
-/// Whether a host is in the ring, and its daemon is no member at the coordinator's state.
-fn is_silent(record: &HostRecord) -> bool {
-    matches!(record.state, HostState::DaemonLost | HostState::Joining)
 }

@@ -46,6 +46,7 @@ impl Node {
         self.log_view(&names, &format!("{}.{}", view.ring.sequence, view.ring.representative));
         self.note_interruption();
         self.keep_unheard_orders(in_order);
+        self.withdraw_unacknowledged();
         if view.ring.representative != HostId(0) {
             self.lost = None;
         }
@@ -82,7 +83,7 @@ impl Node {
             if let Some(record) =
                 self.replica.change(in_order).hosts.get_mut(&order.host).filter(|_| order.host != me)
             {
-                history::record_pending(&mut record.status, &order);
+                history::assume(&mut record.status, &order);
             }
             self.expect_arrival(in_order, &order);
         }
@@ -181,6 +182,7 @@ impl Node {
             heard_in: Some(self.replica.all_heard_in()),
             still_off: Some(self.still_off()),
             closed: Some(self.replica.closed_as_told(self.is_witness())),
+            has_ledger: true,
         };
         self.multicast(&Message::Hello(Box::new(hello)));
     }

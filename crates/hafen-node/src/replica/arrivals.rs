@@ -70,8 +70,11 @@ impl Replica {
             let Some(record) = self.hosts.get_mut(&host) else { continue };
             for (resource, arrival) in arrivals {
                 let undecided = operations_of(&record.status, &resource) == arrival.operations;
-                if undecided && record.boot_id == arrival.boot_id {
-                    record.status.arriving.entry(resource).or_insert(arrival.order);
+                if undecided
+                    && record.boot_id == arrival.boot_id
+                    && !record.status.arriving.contains_key(&resource)
+                {
+                    history::record_arriving(&mut record.status, &arrival.order);
                 }
             }
         }

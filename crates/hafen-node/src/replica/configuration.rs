@@ -26,6 +26,11 @@ impl PartialEq for Configuration {
 }
 
 impl Configuration {
+    /// What it says of the cluster.
+    pub(super) fn properties(&self) -> &Properties {
+        &self.properties
+    }
+
     /// The configuration itself.
     pub fn cib(&self) -> &Cib {
         &self.cib

@@ -3,11 +3,12 @@
 //! A failed `migrate_to` does not enter the history, where it would have the resource stopped on both hosts. To plans the resource still
 //! runs on its source. It enters the history as a success once the source's copy has [`Found::Left`].
 
+use hafen_ownership::{Claim, Role};
 use hafen_protocol::HostId;
 use hafen_protocol::handover::{self, BrokenMigration, Found, Step};
 use hafen_protocol::message::{Execute, OperationResult};
 
-use super::Replica;
+use super::{HostRecord, Replica};
 use crate::history;
 
 /// What a result did to a migration.
@@ -58,7 +59,10 @@ impl Replica {
             let has_left = records.max_by_key(|record| record.call_id).is_some_and(|last| {
                 last.transition_key == order.transition_key && (last.rc, last.op_status) == (0, 0)
             });
-            has_left && !self.hosts.keys().filter_map(history_on).any(history::may_be_active)
+            let has_it = |record: &HostRecord| {
+                record.status.claims.claim(&order.resource, Role::Started) > Claim::Incoming
+            };
+            has_left && !self.hosts.values().any(has_it)
         };
         let arrivals = self
             .hosts

@@ -92,6 +92,7 @@ impl Replica {
         }
         let state = if silent { record.state.clone() } else { seen.state.clone() };
         *record = HostRecord { uname: record.uname.clone(), state, ..seen };
+        crate::claims::derive_missing(&mut record.status);
     }
 
     /// The time of a host's watchdog counts from when nobody was with it any more. Where others were with a later run of its daemon than

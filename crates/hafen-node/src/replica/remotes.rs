@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_ownership::Evidence;
 use hafen_protocol::message::{Execute, Hello, HostStatus, OperationResult, ProofLevel};
 use hafen_protocol::remote::{Closed, LEAVES_EMPTY, Link, RemoteStatus};
 use hafen_protocol::{HostId, MemberId};
@@ -87,6 +88,22 @@ impl Replica {
         }
     }
 
+    /// The resource that a guest node is.
+    pub(crate) fn machine_of(&self, name: &str) -> Option<&str> {
+        match self.properties().remotes.get(name) {
+            Some(remote) => remote.connection.machine.as_deref(),
+            None => self.last_container(name),
+        }
+    }
+
+    /// The guest node that a resource is.
+    pub(crate) fn guest_in(&self, machine: &str) -> Option<&str> {
+        let mut remotes = self.properties().remotes.iter();
+        remotes
+            .find(|(_, remote)| remote.connection.machine.as_deref() == Some(machine))
+            .map(|(name, _)| name.as_str())
+    }
+
     /// The name of a remote node.
     pub(crate) fn remote_name(&self, id: HostId) -> Option<&str> {
         if self.hosts.contains_key(&id) {
@@ -131,8 +148,11 @@ impl Replica {
     }
 
     /// Whether an order is for a node that has failed to answer. No plan waits for it: the node is fenced, or connected to anew.
-    pub(crate) fn is_in_vain(&self, order: &Execute) -> bool {
-        order.place.as_ref().is_some_and(|name| self.connection_has_failed(name))
+    /// Without quorum the same goes for its connection, whose operations wait behind a call that hangs. The stops on all hosts come first.
+    pub(crate) fn is_in_vain(&self, order: &Execute, has_quorum: bool) -> bool {
+        let connection =
+            (!has_quorum && order.is_of_connection() && order.task == "stop").then_some(&order.resource);
+        order.place.as_ref().or(connection).is_some_and(|name| self.connection_has_failed(name))
     }
 
     /// The last session of a node that may run something; empty where none is known.
@@ -151,6 +171,7 @@ impl Replica {
             if let Some(remote) = record.status.remotes.remove(name) {
                 last = Some(remote);
                 if forgets(host) {
+                    record.status.claims.observe(name, Evidence::Stopped);
                     history::forget(&mut record.status, name);
                 }
             }
@@ -178,7 +199,7 @@ impl Replica {
             {
                 let Some(last) = self.take_remote(name, |_| false) else { return };
                 let is_empty =
-                    order.meta.contains_key(LEAVES_EMPTY) && !history::may_run_something(&last.status);
+                    order.meta.contains_key(LEAVES_EMPTY) && !last.status.claims.may_run_something();
                 let closed = match is_empty {
                     true => Closed::Empty { proof: None, wall_ms: result.ended_wall_ms },
                     false => Closed::Lost(Box::new(last)),
@@ -197,10 +218,9 @@ impl Replica {
 
     /// Whether a resource may be active anywhere but on hosts that are lost.
     pub(crate) fn may_be_active_here(&self, resource: &str) -> bool {
-        self.places().filter(|place| !matches!(place.state, HostState::Unclean { .. })).any(|place| {
-            place.status.resources.get(resource).is_some_and(history::may_be_active)
-                || place.status.arriving.contains_key(resource)
-        })
+        self.places()
+            .filter(|place| !matches!(place.state, HostState::Unclean { .. }))
+            .any(|place| place.status.claims.may_run(resource))
     }
 
     /// A host's status is about to go. The nodes that it served go on running.
@@ -235,6 +255,11 @@ impl Replica {
         let all = told.iter().copied().flatten();
         let kept = all.filter(|(name, closed)| matches!(closed, Closed::Lost(_)) || is_empty(name));
         self.closed = kept.map(|(name, closed)| (name.clone(), closed.clone())).collect();
+        for closed in self.closed.values_mut() {
+            if let Closed::Lost(last) = closed {
+                crate::claims::derive_missing(&mut last.status);
+            }
+        }
     }
 
     /// Where parts of the cluster tell different things of a node, none of them counts: it is connected to anew.
@@ -245,6 +270,7 @@ impl Replica {
         for name in disputed {
             let mut last = self.take_remote(&name, |_| true).unwrap_or_default();
             last.status.resources.clear();
+            last.status.claims.doubt_all();
             self.closed.insert(name, Closed::Lost(Box::new(last)));
         }
     }

@@ -54,6 +54,7 @@ fn hello(host: u32, boot_id: &str, status: HostStatus) -> Hello {
         heard_in: None,
         still_off: None,
         closed: None,
+        has_ledger: true,
     }
 }
 

@@ -1,5 +1,5 @@
-//! Mistakes that a node can be given, to see that the simulation catches them. None is there unless a test
-//! asks for it.
+//! Mistakes that a node can be given, to see that the simulation catches them or that the ledger makes them harmless. Only a
+//! build with the feature `mistakes` has them.
 
 use crate::Node;
 
@@ -20,16 +20,25 @@ pub enum Mistake {
     ResumeTooEarly,
     /// A remote node counts as empty when its connection has stopped.
     TrustClosedConnections,
+    /// Every order is admitted, and the history says what a leaving host runs.
+    NoLedger,
+    /// Each plan loses a random edge.
+    DropEdge,
+    /// Each plan gains a start or a promote on a random host.
+    AddStart,
+    /// Now and then the history of a random resource on a random host is erased.
+    EraseHistory,
 }
 
 impl Node {
     /// Gives this node a mistake.
+    #[cfg(feature = "mistakes")]
     pub fn give(&mut self, mistake: Mistake) {
         self.mistake = Some(mistake);
     }
 
     /// Whether this node makes that mistake.
     pub(crate) fn makes(&self, mistake: Mistake) -> bool {
-        self.mistake == Some(mistake)
+        cfg!(feature = "mistakes") && self.mistake == Some(mistake)
     }
 }

@@ -1,6 +1,6 @@
 //! Hosts that lose their quorum, or their bus.
 
-use hafen_node::history::{is_active, may_be_active};
+use hafen_node::history::is_active;
 use hafen_node::replica::HostState;
 use hafen_protocol::HostId;
 use hafen_protocol::client::{Edit, Event, Request};
@@ -237,8 +237,10 @@ fn a_host_does_not_count_as_empty_while_a_start_is_under_way() {
     let mut world = World::new(3, MACHINES);
     let is_starting = |world: &World, host: u32| {
         let record = world.node(host).replica().hosts.get(&HostId(host));
-        let mut histories = record.into_iter().flat_map(|record| record.status.resources.values());
-        histories.any(|history| may_be_active(history) && !is_active(history))
+        let is_starting = |status: &hafen_protocol::message::HostStatus| {
+            status.resources.iter().any(|(name, history)| status.claims.may_run(name) && !is_active(history))
+        };
+        record.is_some_and(|record| is_starting(&record.status))
     };
     world.until("a start is under way", |world| (1..=3).any(|host| is_starting(world, host)));
     for host in (1..=3).filter(|host| is_starting(&world, *host)) {

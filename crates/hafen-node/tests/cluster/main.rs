@@ -17,6 +17,7 @@ mod machines;
 mod maintenance;
 mod operators;
 mod out_of_sight;
+mod ownership;
 mod parts;
 mod progress;
 mod refresh;

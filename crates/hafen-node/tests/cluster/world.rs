@@ -414,7 +414,7 @@ impl World {
                 }
                 Output::Remember(remembered) => state.remembered = Some(remembered),
                 Output::Run(order) => {
-                    self.agent_begins(host, boot, order);
+                    self.agent_begins(host, boot, Box::new(order.into_inner()));
                 }
                 Output::Fence(_) if self.fencing_hangs => {}
                 Output::Fence(start) => {

@@ -201,7 +201,7 @@ impl World {
                     host.remembered = Some(remembered);
                 }
             }
-            Output::Run(order) => self.operation_ordered(from, *order),
+            Output::Run(order) => self.operation_ordered(from, order.into_inner()),
             Output::Cancel { resource, task, interval_ms } => {
                 self.note(Some(from.host), format_args!("no longer repeats {resource}_{task}_{interval_ms}"));
                 if let Some(host) = self.hosts.get_mut(&from.host) {
@@ -218,6 +218,9 @@ impl World {
             Output::Event(event) => {
                 let Event { kind, subject, text, cause, .. } = *event;
                 self.note(Some(from.host), format_args!("{kind}: {subject} {text} [{cause}]"));
+                if kind == hafen_node::events::ORDER_REFUSED && self.mutant.is_none() {
+                    self.violate(Invariant::PlansAreAdmitted, format!("{text}: {cause}"));
+                }
             }
             Output::Alert(_) | Output::ConfigurationChanged(_) => {}
             Output::Exit { reason } => {

@@ -123,3 +123,20 @@ fn trusting_a_remote_node_without_a_connection_is_caught_by_remote_runs_once() {
     let first = Seed { kind: Kind::Remote, number: 4 };
     is_caught(Mutant::Node(Mistake::TrustClosedConnections), &[Invariant::RemoteRunsOnce], first);
 }
+
+/// Plays seeds under a mistake that the ownership ledger must make harmless.
+fn is_harmless(mistake: Mistake, seeds: u64) {
+    for kind in [Kind::Storm, Kind::Migration, Kind::Remote] {
+        for seed in (Seed { kind, number: 1 }).range(seeds) {
+            let report = run_seed(seed, Some(Mutant::Node(mistake)), false);
+            assert!(report.violation.is_none(), "{}", describe(&report, Some(Mutant::Node(mistake)), 60));
+        }
+    }
+}
+
+#[test]
+fn wrong_plans_and_erased_history_run_nothing_twice() {
+    [Mistake::DropEdge, Mistake::AddStart, Mistake::EraseHistory]
+        .into_iter()
+        .for_each(|one| is_harmless(one, 4));
+}

@@ -43,6 +43,7 @@ impl World {
             heard_in: None,
             still_off: None,
             closed: None,
+            has_ledger: true,
         };
         let mut transport = Transport::new(member);
         transport.send(&Message::Hello(Box::new(hello)), view.id()).expect("room");

@@ -1,0 +1,88 @@
+//! The meaning of agents' results for the ownership ledger.
+//!
+//! This is the only place that turns an exit status into evidence. A result that wrongly counted as "not running" would let a
+//! second copy start, so every status that is not listed here clears nothing.
+
+use hafen_ownership::{Claims, Evidence};
+use hafen_protocol::handover::{Found, Step};
+use hafen_protocol::message::{HostStatus, OperationRecord, OperationResult};
+
+use crate::history::{
+    RC_DEGRADED, RC_DEGRADED_PROMOTED, RC_NOT_RUNNING, RC_PROMOTED, STATUS_CANCELLED, STATUS_DONE,
+};
+
+const RC_INVALID_PARAMETER: i32 = 2;
+const RC_NOT_INSTALLED: i32 = 5;
+const RC_FAILED_PROMOTED: i32 = 9;
+/// Pacemaker's `op-status` for an agent that does not exist on the host.
+const STATUS_NOT_INSTALLED: i32 = 7;
+
+fn evidence(task: &str, interval_ms: u64, rc: i32, op_status: i32) -> Option<Evidence> {
+    let status = (op_status == STATUS_DONE).then_some(rc);
+    if let Some(step) = Step::named(task) {
+        return match Found::of_status(status?)? {
+            Found::Running => Some(Evidence::Present),
+            Found::Held => (!step.is_on_target()).then_some(Evidence::Present),
+            // An inspection also reports a copy as absent that is still arriving.
+            Found::Absent | Found::Left => (step != Step::Inspect).then_some(Evidence::Stopped),
+        };
+    }
+    match (task, status) {
+        ("stop" | "migrate_to", Some(0)) => Some(Evidence::Stopped),
+        ("stop", _) => Some(Evidence::Inconclusive),
+        ("demote", Some(0)) => Some(Evidence::Demoted),
+        ("monitor", Some(0 | RC_DEGRADED)) => Some(Evidence::Unpromoted),
+        ("monitor", Some(RC_PROMOTED | RC_FAILED_PROMOTED | RC_DEGRADED_PROMOTED)) => {
+            Some(Evidence::Promoted)
+        }
+        // A resource that a recurring monitor finds dead may have left parts behind. A stop follows.
+        ("monitor", _) if interval_ms > 0 => None,
+        ("monitor", Some(RC_NOT_RUNNING)) => Some(Evidence::Stopped),
+        ("monitor", Some(RC_NOT_INSTALLED | RC_INVALID_PARAMETER)) => Some(Evidence::NotInstalled),
+        ("monitor", _) if op_status == STATUS_NOT_INSTALLED => Some(Evidence::NotInstalled),
+        ("monitor", _) => Some(Evidence::Inconclusive),
+        _ => None,
+    }
+}
+
+/// Applies a result to the claims of the host or remote node that it is about.
+pub(crate) fn apply_result(status: &mut HostStatus, result: &OperationResult) {
+    let order = &result.order;
+    let Some(HostStatus { claims, .. }) = status.of_order(order) else { return };
+    let never_ran = result.op_status == STATUS_NOT_INSTALLED && order.task != "monitor";
+    if result.op_status == STATUS_CANCELLED || never_ran {
+        return claims.withdraw(order);
+    }
+    claims.finish(order, evidence(&order.task, order.interval_ms, result.rc, result.op_status));
+}
+
+/// Derives the claims of a status that comes from a release without the ledger.
+pub(crate) fn derive_missing(status: &mut HostStatus) {
+    status.remotes.values_mut().for_each(|remote| derive_missing(&mut remote.status));
+    if !status.claims.is_empty() {
+        return;
+    }
+    for (resource, history) in &status.resources {
+        let mut records: Vec<&OperationRecord> = history.operations.values().collect();
+        records.sort_by_key(|record| (record.call_id, record.last_rc_change));
+        records.into_iter().for_each(|record| replay(&mut status.claims, resource, record));
+        history.pending.values().for_each(|order| status.claims.assume(order));
+    }
+    status.arriving.keys().for_each(|resource| status.claims.expect(resource));
+}
+
+fn replay(claims: &mut Claims, resource: &str, record: &OperationRecord) {
+    let found = match record.task.as_str() {
+        "start" => Some(Evidence::Unpromoted),
+        "migrate_from" => Some(Evidence::Present),
+        "promote" => Some(Evidence::Promoted),
+        // The history keeps only the last operation, so a failed one stands for the state before it, too.
+        "demote" if (record.rc, record.op_status) != (0, STATUS_DONE) => Some(Evidence::Promoted),
+        "demote" => Some(Evidence::Unpromoted),
+        task => evidence(task, record.interval_ms, record.rc, record.op_status),
+    };
+    let is_failed_migration = record.task == "migrate_to" && found.is_none();
+    if let Some(found) = found.or(is_failed_migration.then_some(Evidence::Present)) {
+        claims.observe(resource, found);
+    }
+}

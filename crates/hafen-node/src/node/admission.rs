@@ -1,0 +1,329 @@
+//! The gate between the coordinator's orders and this host's executor.
+//!
+//! Every order passes the ownership ledger when it is delivered, so all members record the same claims and refuse the same orders.
+//! A refusal is no failed start: nothing enters the history, and the next plan tries again.
+//!
+//! Corosync's delivery is agreed, not safe: a host can deliver an order that no other host ever sees. If it ran that start and then
+//! lost its daemon, the others would take the resource for stopped there. So a start waits until all members have acknowledged it.
+//!
+//! A member of a release without the ledger neither refuses nor acknowledges. While one is in the view, the coordinator checks each
+//! order before it sends it.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use hafen_ownership::{Act, Admitted, Claim, Obstacle, Operation, Rule};
+use hafen_protocol::HostId;
+use hafen_protocol::message::{Execute, Message, OperationResult};
+use hafen_scheduler::{ActionKind, Plan};
+
+use super::Node;
+use super::replicated::InOrder;
+use crate::membership::Phase;
+use crate::replica::{HostState, Refused, Standing, Waiver};
+use crate::testing::Mistake;
+use crate::{claims, events, history};
+
+/// The pause between two probes of a site whose claim is in the way, in milliseconds.
+const PROBE_PAUSE_MS: u64 = 30_000;
+/// The status names at most this many refusals.
+const REFUSALS_SHOWN: usize = 10;
+
+/// Orders of the current view that wait for acknowledgements, and those that were refused.
+#[derive(Debug, Default)]
+pub(super) struct Admission {
+    /// This host's orders, with their positions in the view.
+    waiting: VecDeque<(u64, Admitted<Execute>)>,
+    /// The position up to which each member has acknowledged.
+    received: BTreeMap<HostId, u64>,
+    /// The position of the last order that another host waits to have acknowledged.
+    due: u64,
+    /// The position in this member's last acknowledgement.
+    sent: u64,
+    /// The last refused order of each resource.
+    refused: BTreeMap<String, Execute>,
+    /// When the coordinator last probed a resource on a site for the ledger, on the monotonic clock.
+    probed_at: BTreeMap<(HostId, String), u64>,
+}
+
+impl Admission {
+    /// Whether an order of this host waits for acknowledgements.
+    pub(super) fn holds(&self, order: &Execute) -> bool {
+        self.waiting.iter().any(|(_, waiting)| waiting.transition_key == order.transition_key)
+    }
+
+    /// Forgets the refusals, since no plan asks for these orders any more.
+    pub(super) fn settled(&mut self) {
+        self.refused.clear();
+    }
+}
+
+impl Node {
+    /// Whether all members of the view refuse and acknowledge orders.
+    pub(super) fn all_have_ledger(&self) -> bool {
+        self.membership.hellos.values().all(|hello| hello.has_ledger)
+    }
+
+    /// Applies an order of the coordinator, unless the ledger refuses it.
+    pub(super) fn execute_delivered(&mut self, in_order: InOrder, position: u64, order: Execute) {
+        let is_enforced = self.all_have_ledger() && !self.makes(Mistake::NoLedger);
+        let rule = if is_enforced { self.replica.rule_for(&order) } else { Rule::UNLIMITED };
+        let needs_acknowledgement =
+            rule.limit.is_some() && matches!(order.act(), Some(Act::Start | Act::Promote | Act::Send));
+        let permit = match self.replica.admit(order.clone(), &rule) {
+            Ok(permit) => permit,
+            Err(refused) => {
+                let why = self.order_refused(&refused);
+                if let Some(driver) = &mut self.planner.driver {
+                    driver.given_up(&order.transition_key, why);
+                }
+                return;
+            }
+        };
+        self.machine_ordered(in_order, &order);
+        let Some(record) = self.replica.change(in_order).hosts.get_mut(&order.host) else { return };
+        // An order for a session with a remote node that is over has no claims. The node rejects it, and so answers the plan.
+        let mut no_session = hafen_ownership::Claims::default();
+        let claims = record.status.of_order(&order).map_or(&mut no_session, |status| &mut status.claims);
+        let admitted = claims.grant(permit);
+        if let Some(uuid) = rule.identity {
+            claims.identify(&order.resource, uuid);
+        }
+        history::record_pending(&mut record.status, &order);
+        self.expect_arrival(in_order, &order);
+        self.replica.change(in_order).handover_ordered(&order);
+        self.requests.unsettled_quietly(position);
+        self.log_drain(&order);
+        if rule.limit.is_some() {
+            self.admission.refused.remove(&order.resource);
+        }
+        match (order.host == self.me().host, needs_acknowledgement) {
+            (true, true) => self.admission.waiting.push_back((position, admitted)),
+            (true, false) => self.begin(admitted),
+            (false, true) => self.admission.due = position,
+            (false, false) => {}
+        }
+    }
+
+    /// Applies a result to the claims of its site.
+    pub(super) fn record_evidence(&mut self, in_order: InOrder, host: HostId, result: &OperationResult) {
+        let order = &result.order;
+        let is_found = order.act() == Some(Act::Check)
+            && order.task == "monitor"
+            && result.rc != history::RC_NOT_RUNNING;
+        let uuid = is_found.then(|| self.replica.identity_for(order)).flatten();
+        let Some(record) = self.replica.change(in_order).hosts.get_mut(&host) else { return };
+        claims::apply_result(&mut record.status, result);
+        if let Some((uuid, status)) = uuid.zip(record.status.of_order(order)) {
+            status.claims.identify(&order.resource, uuid);
+        }
+    }
+
+    fn begin(&mut self, order: Admitted<Execute>) {
+        self.log_execute(&order);
+        self.run_here(order);
+    }
+
+    /// A member has recorded all orders up to a position.
+    pub(super) fn orders_received(&mut self, host: HostId, position: u64) {
+        self.admission.received.insert(host, position);
+    }
+
+    /// Acknowledges other hosts' orders, and runs this host's that all members have acknowledged.
+    pub(super) fn step_admission(&mut self) {
+        if self.membership.phase != Phase::Synchronised {
+            return;
+        }
+        let (me, Admission { due, sent, .. }) = (self.me().host, &self.admission);
+        // One acknowledgement is under way at a time. The next one covers all orders that came meanwhile.
+        let is_back = self.admission.received.get(&me).copied().unwrap_or(0) == *sent;
+        let position = *due;
+        if due > sent && is_back && self.multicast(&Message::Received { position }) {
+            self.admission.sent = position;
+        }
+        if self.admission.waiting.is_empty() {
+            return;
+        }
+        let others = self.membership.present().into_iter().filter(|host| *host != me);
+        let through = others.map(|host| self.admission.received.get(&host).copied().unwrap_or(0)).min();
+        let is_acknowledged =
+            |(position, _): &mut (u64, _)| through.is_none_or(|through| *position <= through);
+        while let Some((_, order)) = self.admission.waiting.pop_front_if(is_acknowledged) {
+            self.begin(order);
+        }
+    }
+
+    /// Takes back this host's orders that were not acknowledged in the view that ends. Its next hello shows that they never began.
+    pub(super) fn withdraw_unacknowledged(&mut self) {
+        let me = self.me().host;
+        for (_, order) in std::mem::take(&mut self.admission).waiting {
+            if let Some(status) = self.replica.own_status(me) {
+                history::withdraw(status, &order);
+            }
+            self.local.mark_dirty();
+            self.log(events::never_began(&order, &self.identity.uname));
+        }
+    }
+
+    /// Adds to a start or promote what only the coordinator knows.
+    pub(super) fn add_waiver(&self, order: &mut Execute, plan: &Plan) {
+        if !matches!(order.act(), Some(Act::Start | Act::Promote)) {
+            return;
+        }
+        let plans = |wanted: &dyn Fn(&str, &str) -> bool| {
+            plan.actions.iter().any(|action| {
+                matches!(&action.kind, ActionKind::Resource { resource, task, .. } if wanted(&resource.id, task))
+            })
+        };
+        let is_same = |id: &str| id == order.resource || id.split(':').next() == Some(&order.resource);
+        let remotes = &self.replica.properties().remotes;
+        if !self.may_hand_over() {
+            let restarts = plans(&|id, task| is_same(id) && matches!(task, "stop" | "demote"));
+            if restarts { Waiver::Restart } else { Waiver::NoQuorum }.write(order);
+        } else if !remotes.is_empty()
+            && plans(&|id, task| task == "start" && remotes.contains_key(id) && self.is_doubted(id))
+        {
+            Waiver::BeforeConnection.write(order);
+        }
+    }
+
+    /// Why the ledger would refuse an order now. The refusal is recorded.
+    pub(super) fn check_before_sending(&mut self, order: &Execute) -> Option<String> {
+        let refused = self.would_refuse(order).filter(|_| !self.makes(Mistake::NoLedger))?;
+        Some(self.order_refused(&refused))
+    }
+
+    fn would_refuse(&self, order: &Execute) -> Option<Box<Refused>> {
+        self.replica.admit(order.clone(), &self.replica.rule_for(order)).err()
+    }
+
+    /// Logs and records a refusal. Returns its reason.
+    fn order_refused(&mut self, refused: &Refused) -> String {
+        let (order, why) = (&refused.operation, self.refusal_reason(refused));
+        let before = self.admission.refused.insert(order.resource.clone(), order.clone());
+        let is_plan_wrong = refused.obstacles.iter().any(|obstacle| self.plan_knew_of(obstacle));
+        if is_plan_wrong || before.is_none() {
+            let site = order.place.clone().unwrap_or_else(|| self.replica.uname(order.host));
+            self.log(events::order_refused(order, &site, &why, is_plan_wrong));
+        }
+        if self.is_coordinator() {
+            refused.obstacles.iter().for_each(|obstacle| self.probe_for_evidence(order, obstacle));
+        }
+        why
+    }
+
+    /// Whether the history shows the copy on a member, so that no plan should have asked for another one.
+    fn plan_knew_of(&self, obstacle: &Obstacle<HostId>) -> bool {
+        let site = self.replica.place(obstacle.site).filter(|site| self.can_be_probed(site.id));
+        let history = site.and_then(|site| site.status.resources.get(&obstacle.resource));
+        obstacle.claim == Some(Claim::Held) && history.is_some_and(history::is_active)
+    }
+
+    fn can_be_probed(&self, site: HostId) -> bool {
+        self.replica.place(site).is_some_and(|site| {
+            *site.state == HostState::Member
+                && (site.id == site.host || !self.replica.connection_has_failed(site.name))
+        })
+    }
+
+    /// Probes a site whose claim the history does not explain. No plan would, and the order would be refused for ever.
+    fn probe_for_evidence(&mut self, refused: &Execute, obstacle: &Obstacle<HostId>) {
+        let Some(site) = self.replica.place(obstacle.site).filter(|site| self.can_be_probed(site.id)) else {
+            return;
+        };
+        let resource = &refused.resource;
+        let is_migrating = self
+            .replica
+            .broken_migrations()
+            .any(|(_, one)| one.next.is_some() && one.failure.order.resource == *resource);
+        let (key, now_ms) = ((site.id, resource.clone()), self.now.monotonic_ms);
+        let is_recent = self.admission.probed_at.get(&key).is_some_and(|at| now_ms < at + PROBE_PAUSE_MS);
+        if obstacle.resource != *resource || site.status.claims.is_busy(resource) || is_migrating || is_recent
+        {
+            return;
+        }
+        let mut probe = Execute { host: site.host, place: None, ..refused.clone() };
+        probe.meta.retain(|name, _| name.starts_with("clone") || name == "globally_unique");
+        if let Standing::Connected(_, _, remote) = self.replica.standing(site.name) {
+            probe.place = Some(site.name.to_owned());
+            remote.link.clone().write(&mut probe);
+        }
+        self.admission.probed_at.insert(key, now_ms);
+        self.order_outside_plan(probe, "monitor", history::RC_NOT_RUNNING);
+    }
+
+    fn refusal_reason(&self, refused: &Refused) -> String {
+        let is_promote = refused.operation.act() == Some(Act::Promote);
+        let reason = |Obstacle { site, resource, claim }: &Obstacle<HostId>| {
+            let name = self.replica.uname(*site);
+            match claim {
+                None => format!("{name} was out of reach and may run anything"),
+                Some(Claim::Unknown) => format!("{resource} has not been probed on {name}"),
+                Some(Claim::Incoming) => format!("{resource} may have migrated to {name}"),
+                Some(_) if *resource != refused.operation.resource && !is_promote => {
+                    format!("the same VM may be running on {name} as {resource}")
+                }
+                Some(_) if is_promote => format!("{resource} may be promoted on {name}"),
+                Some(_) => format!("{resource} may be running on {name}"),
+            }
+        };
+        refused.obstacles.iter().map(reason).collect::<Vec<_>>().join(", and ")
+    }
+
+    /// The status lines for orders that the ledger has refused and would refuse again.
+    pub(super) fn refusal_lines(&self) -> Vec<String> {
+        let line = |refused: Box<Refused>| {
+            let Execute { task, resource, .. } = &refused.operation;
+            let obstacle = refused.obstacles.first()?;
+            let site = self.replica.uname(obstacle.site);
+            let state = self.replica.hosts.get(&obstacle.site).map(|record| &record.state);
+            let next = match state {
+                _ if self.can_be_probed(obstacle.site) => {
+                    let resource = &obstacle.resource;
+                    format!(
+                        "Check {resource} and its agent on {site}, then run `hafen crm resource refresh {resource}`"
+                    )
+                }
+                Some(HostState::DaemonLost) => format!("Start hafen on {site}"),
+                _ => format!("It waits until {site} is back or fenced"),
+            };
+            Some(format!(
+                "the {task} of {resource} is refused because {}. {next}",
+                self.refusal_reason(&refused)
+            ))
+        };
+        let refused = self.admission.refused.values().filter_map(|order| self.would_refuse(order));
+        refused.filter_map(line).take(REFUSALS_SHOWN).collect()
+    }
+
+    /// The sites that may run a resource by the ledger, where the history has no finding: it was erased, or the probe failed.
+    pub(super) fn unconfirmed_sites(&self, resource: &str) -> Vec<&str> {
+        let sites = self.replica.places().filter(|site| site.status.claims.may_run(resource));
+        let unconfirmed = sites.filter(|site| {
+            let mut records =
+                site.status.resources.get(resource).into_iter().flat_map(|one| one.operations.values());
+            !records.any(|record| record.rc == history::RC_NOT_RUNNING || record.task != "monitor")
+        });
+        unconfirmed.map(|site| site.name).collect()
+    }
+
+    /// Why a healthy resource is not stopped for a move: a host that will not be fenced may run anything, so its start would be refused.
+    pub(super) fn would_strand(&self, stop: &Execute, plan: &Plan) -> Option<String> {
+        let mut records = self.replica.hosts.values();
+        let away = records.find(|record| record.state == HostState::DaemonLost && record.outdated)?;
+        let status = self.replica.place(crate::replica::site_of(stop))?.status;
+        let has_failed =
+            status.resources.get(&stop.resource).is_some_and(|one| history::told_failure(one).is_some());
+        let is_healthy =
+            status.claims.may_run(&stop.resource) && !has_failed && self.drain_began_ms(stop.host).is_none();
+        let starts = |kind: &ActionKind| matches!(kind, ActionKind::Resource { resource, task, .. } if task == "start" && resource.id == stop.resource);
+        let is_move =
+            stop.task == "stop" && self.quorate() && plan.actions.iter().any(|action| starts(&action.kind));
+        let is_checked = self.fencing_enabled() && self.replica.runs_once(&stop.resource);
+        (is_move && is_healthy && is_checked).then(|| {
+            format!(
+                "{} stays, since it could not start again until hafen runs on {}",
+                stop.resource, away.uname
+            )
+        })
+    }
+}

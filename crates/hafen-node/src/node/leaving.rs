@@ -1,0 +1,98 @@
+//! A host that leaves in good order.
+//!
+//! It counts as off only if the ownership ledger has no claim for it. Otherwise it stays on record with its claims, as in
+//! maintenance mode, and nothing that it may run starts elsewhere.
+
+use hafen_ownership::{Claim, Role};
+use hafen_protocol::client::LEFT_RUNNING;
+use hafen_protocol::message::Message;
+use hafen_protocol::{HostId, MemberId};
+
+use super::Node;
+use super::log::Cause;
+use super::replicated::InOrder;
+use crate::api::Output;
+use crate::replica::{HostRecord, HostState};
+use crate::testing::Mistake;
+use crate::{events, history};
+
+impl Node {
+    /// Why a host must stay although the plan lets it leave.
+    pub(super) fn cannot_leave(&mut self, host: HostId) -> Option<String> {
+        let HostRecord { uname: name, status, .. } = self.replica.hosts.get(&host)?;
+        if !status.arriving.is_empty() {
+            return Some(format!("{name} cannot leave yet: a migration may have brought it something"));
+        }
+        // A recurring monitor's "not running" is no evidence, and no stop follows it for an unmanaged resource. A probe decides.
+        let is_unconfirmed = |resource: &&str| {
+            let is_inactive = status.resources.get(*resource).is_some_and(|one| !history::is_active(one));
+            is_inactive && status.claims.claim(resource, Role::Started) != Claim::Possible
+        };
+        let unconfirmed = status.claims.raised().find(is_unconfirmed).map(str::to_owned);
+        if let Some(resource) =
+            unconfirmed.filter(|resource| self.planner.refreshed_to_leave.insert((host, resource.clone())))
+        {
+            let why = format!("{name} cannot leave yet: {resource} is probed there first");
+            self.multicast(&Message::Forget { host, resource, operation: None, transition_key: None });
+            return Some(why);
+        }
+        // Plans leave a resource alone on all hosts while a host without a daemon may run it.
+        let is_silent =
+            |record: &HostRecord| matches!(record.state, HostState::DaemonLost | HostState::Joining);
+        let mut silent =
+            self.replica.hosts.iter().filter(|(other, record)| **other != host && is_silent(record));
+        silent.find_map(|(_, other)| {
+            // A daemon that was stopped may never come back, and a clone is meant to run on both.
+            let was_stopped = other.status.attributes.contains_key(LEFT_RUNNING);
+            let matters = |resource: &str| !was_stopped || self.replica.runs_once(resource);
+            let resource =
+                status.claims.raised().find(|one| other.status.claims.may_run(one) && matters(one))?;
+            Some(format!("{name} cannot leave yet: it runs {resource}, and {} may run it, too", other.uname))
+        })
+    }
+
+    pub(super) fn member_leaves(&mut self, in_order: InOrder, from: MemberId, position: u64) {
+        let left = self.left_behind(from.host);
+        if left.is_empty() {
+            self.replica.change(in_order).release_remotes(from.host);
+        }
+        if let Some(record) = self.replica.change(in_order).hosts.get_mut(&from.host) {
+            if left.is_empty() {
+                record.state = HostState::Down { proof: None };
+                record.status = hafen_protocol::message::HostStatus::default();
+            } else {
+                record.state = HostState::DaemonLost;
+                record.status.attributes.remove("shutdown");
+                record.status.attributes.remove(hafen_scheduler::SHUTDOWN_ALL);
+                record.status.attributes.insert(LEFT_RUNNING.to_owned(), left.join(", "));
+            }
+        }
+        let name = self.replica.uname(from.host);
+        let event = self.log(events::left(&name, &left));
+        if from == self.me() {
+            self.left();
+            // Before the daemon ends: its next run must not find the wish to leave again.
+            self.remember();
+            let reason = "left the cluster in good order".to_string();
+            self.outputs.push_back(Output::Bus(hafen_protocol::Transmission::Leave));
+            self.outputs.push_back(Output::Exit { reason });
+        }
+        self.request_replan(position, Cause::of_event(format!("{name} left"), event));
+    }
+
+    /// The resources that may keep running on a host that leaves. A fence device has nothing that could run twice.
+    fn left_behind(&self, host: HostId) -> Vec<String> {
+        let Some(HostRecord { status, .. }) = self.replica.hosts.get(&host) else { return Vec::new() };
+        let is_device =
+            |name: &str| self.replica.cib().resource(name).is_some_and(|one| one.is_fencing_device());
+        let is_hidden = |name: &str| {
+            self.makes(Mistake::NoLedger) && !status.resources.get(name).is_some_and(history::is_active)
+        };
+        status
+            .claims
+            .raised()
+            .filter(|name| !is_device(name) && !is_hidden(name))
+            .map(str::to_owned)
+            .collect()
+    }
+}

@@ -1,0 +1,28 @@
+//! Orders as the ownership ledger sees them.
+
+use hafen_ownership::{Act, Operation};
+
+use crate::handover::Step;
+use crate::message::Execute;
+
+impl Operation for Execute {
+    fn resource(&self) -> &str {
+        &self.resource
+    }
+
+    fn id(&self) -> &str {
+        &self.transition_key
+    }
+
+    fn act(&self) -> Option<Act> {
+        match (self.task.as_str(), Step::named(&self.task)) {
+            ("start", _) => Some(Act::Start),
+            ("promote", _) => Some(Act::Promote),
+            ("migrate_to", _) => Some(Act::Send),
+            ("migrate_from", _) => Some(Act::Receive),
+            (_, Some(Step::Resume)) => Some(Act::Resume),
+            ("stop" | "demote" | "monitor", _) | (_, Some(_)) if self.interval_ms == 0 => Some(Act::Check),
+            _ => None,
+        }
+    }
+}
