@@ -93,8 +93,8 @@ pub(super) fn play_and_report(lab: &Lab, scenario: &Scenario) -> anyhow::Result<
     for reason in &report.skipped {
         outln!("  SKIPPED, {reason}");
     }
-    for event in &report.events {
-        outln!("  {event}");
+    for line in report.events.iter().chain(&report.consoles) {
+        outln!("  {line}");
     }
     match report.failure {
         None => {

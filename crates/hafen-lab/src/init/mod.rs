@@ -98,9 +98,7 @@ pub fn serve(spec: &LabSpec, name: &str, services: Vec<Service>) -> Result<(), L
             let starting = services.iter().filter(|service| service.enabled);
             enabled.set(starting.map(|service| service.service.name.to_owned()));
         }
-        for service in &mut services {
-            service.look(Instant::now());
-        }
+        services::advance(&mut services);
         wait(&services, &requests);
     }
 }

@@ -42,6 +42,8 @@ pub struct Service {
     pub enabled: bool,
     /// What ends it when it is to be started again at once.
     pub restart_signal: Signal,
+    /// The service that must be ready before this one starts at boot or restarts, like systemd's `Requires=` with `After=`.
+    pub after: Option<&'static str>,
 }
 
 enum State {
@@ -50,6 +52,7 @@ enum State {
     Running { pid: u32, handle: PidFd, since: Instant },
     Stopping { pid: u32, handle: PidFd, until: Instant, again: bool },
     Waiting { due: Instant },
+    AwaitingDependency,
 }
 
 /// A service and its present run.
@@ -61,6 +64,18 @@ pub(super) struct Supervised {
     /// Whether it is to start at the next boot.
     pub(super) enabled: bool,
     waiters: Vec<SyncSender<ServiceAnswer>>,
+}
+
+/// Does what is due for all services. A service must be listed behind its dependency.
+pub(super) fn advance(services: &mut [Supervised]) {
+    let mut ready = Vec::new();
+    for one in services {
+        one.follow_dependency(one.service.after.is_none_or(|name| ready.contains(&name)), Instant::now());
+        one.look(Instant::now());
+        if matches!(one.state, State::Running { .. }) {
+            ready.push(one.service.name);
+        }
+    }
 }
 
 impl Supervised {
@@ -75,7 +90,7 @@ impl Supervised {
         match self.state {
             State::Waiting { due } => Some(due),
             State::Starting { until, .. } | State::Stopping { until, .. } => Some(until),
-            State::Stopped { .. } | State::Running { .. } => None,
+            State::Stopped { .. } | State::Running { .. } | State::AwaitingDependency => None,
         }
     }
 
@@ -86,12 +101,21 @@ impl Supervised {
                 [Some(handle.as_fd()), ready.descriptor()].into_iter().flatten().collect()
             }
             State::Running { handle, .. } | State::Stopping { handle, .. } => vec![handle.as_fd()],
-            State::Stopped { .. } | State::Waiting { .. } => Vec::new(),
+            State::Stopped { .. } | State::Waiting { .. } | State::AwaitingDependency => Vec::new(),
+        }
+    }
+
+    /// Holds back a pending start while the dependency is not ready, and starts without a pause once it is.
+    fn follow_dependency(&mut self, is_ready: bool, now: Instant) {
+        match self.state {
+            State::Waiting { .. } if !is_ready => self.state = State::AwaitingDependency,
+            State::AwaitingDependency if is_ready => self.start(now),
+            _ => {}
         }
     }
 
     /// Does what is due.
-    pub(super) fn look(&mut self, now: Instant) {
+    fn look(&mut self, now: Instant) {
         match &mut self.state {
             State::Waiting { due } if now >= *due => self.start(now),
             State::Starting { ready, .. } if ready.is_ready() => self.is_ready(now),
@@ -149,7 +173,7 @@ impl Supervised {
             State::Starting { pid, .. } => (*pid, now, None),
             State::Running { pid, since, .. } => (*pid, *since, None),
             State::Stopping { pid, again, .. } => (*pid, now, Some(*again)),
-            State::Stopped { .. } | State::Waiting { .. } => return,
+            State::Stopped { .. } | State::Waiting { .. } | State::AwaitingDependency => return,
         };
         if pid != child {
             return;
@@ -213,11 +237,13 @@ impl Supervised {
                 self.stop(now, action == ServiceAction::Restart)
             }
             State::Stopping { again, .. } => *again = action != ServiceAction::Stop,
-            State::Stopped { .. } | State::Waiting { .. } if action == ServiceAction::Stop => {
+            State::Stopped { .. } | State::Waiting { .. } | State::AwaitingDependency
+                if action == ServiceAction::Stop =>
+            {
                 self.state = State::Stopped { why: None };
                 self.answer(&ServiceAnswer::ok());
             }
-            State::Stopped { .. } | State::Waiting { .. } => {
+            State::Stopped { .. } | State::Waiting { .. } | State::AwaitingDependency => {
                 self.pause = PAUSE_MINIMUM;
                 self.start(now);
             }
@@ -239,7 +265,7 @@ impl Supervised {
             State::Starting { handle, .. }
             | State::Running { handle, .. }
             | State::Stopping { handle, .. } => handle.signal(signal),
-            State::Stopped { .. } | State::Waiting { .. } => Ok(()),
+            State::Stopped { .. } | State::Waiting { .. } | State::AwaitingDependency => Ok(()),
         }
     }
 
@@ -248,7 +274,7 @@ impl Supervised {
             State::Running { pid, .. } => ("running", Some(format!("process {pid}"))),
             State::Starting { .. } => ("starting", None),
             State::Stopping { .. } => ("stopping", None),
-            State::Waiting { .. } => ("restarting", None),
+            State::Waiting { .. } | State::AwaitingDependency => ("restarting", None),
             State::Stopped { why } => ("stopped", why.clone()),
         };
         ServiceAnswer { result: state.to_owned(), detail }
@@ -263,5 +289,37 @@ impl Supervised {
 
     fn tell(&self, what: &str) {
         eprintln!("{}: {} {what}", self.host, self.service.name);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn service(name: &'static str, after: Option<&'static str>) -> Service {
+        Service {
+            name,
+            program: "/bin/true".into(),
+            arguments: Vec::new(),
+            environment: Vec::new(),
+            restart: false,
+            notifies: false,
+            enabled: true,
+            restart_signal: Signal::TERM,
+            after,
+        }
+    }
+
+    #[test]
+    fn a_service_starts_as_soon_as_its_dependency_is_ready() {
+        let mut services = [
+            Supervised::new(service("first", None), "host1", false),
+            Supervised::new(service("second", Some("first")), "host1", true),
+        ];
+        advance(&mut services);
+        assert!(matches!(services[1].state, State::AwaitingDependency) && services[1].due().is_none());
+        services[0].start(Instant::now());
+        advance(&mut services);
+        assert_eq!(services[1].status().result, "running");
     }
 }

@@ -77,6 +77,7 @@ fn services_on_the_hub(layout: &Layout, spec: &LabSpec, name: &str) -> Vec<Servi
         notifies: false,
         enabled: true,
         restart_signal: Signal::TERM,
+        after: None,
     };
     let config = layout.daemon_config(name).display().to_string();
     let receiver = layout.receivers().join(format!("{name}.sock")).display().to_string();
@@ -100,6 +101,7 @@ fn installed_services(layout: &Layout, spec: &LabSpec, net: &NetSpec, name: &str
         notifies: true,
         enabled: false,
         restart_signal: Signal::TERM,
+        after: None,
     };
     let is_device = net.qnetd.as_ref().is_some_and(|host| host.name == name);
     let is_member = !net.bare && !is_device;
@@ -113,10 +115,12 @@ fn installed_services(layout: &Layout, spec: &LabSpec, net: &NetSpec, name: &str
         .collect();
     services.extend([
         Service { enabled: is_member, ..service("corosync", "/bin/sh", &corosync) },
-        // It starts again because it may be started before Corosync is ready.
+        // Ordered as in Debian's unit, so it registers before the links are up. If it registers while two rings merge,
+        // Corosync 3.1.7 on the other host can abort.
         Service {
             enabled: is_member && net.qnetd.is_some(),
             restart: true,
+            after: Some("corosync"),
             ..service("corosync-qdevice", "/usr/sbin/corosync-qdevice", &["-f"])
         },
         Service {

@@ -1,6 +1,6 @@
 //! Plays a scenario's commands against a lab.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
@@ -16,6 +16,8 @@ const SETTLE_SECONDS: u64 = 180;
 const EVENT_LIMIT: Duration = Duration::from_secs(120);
 /// Events that are shown after a failure.
 const EVENTS_SHOWN: usize = 120;
+/// Lines of each host's console log that are shown after a failure.
+const CONSOLE_LINES_SHOWN: usize = 60;
 /// Names the number of rounds of scenarios that play something again and again (`repeat $rounds`).
 const ROUNDS_VARIABLE: &str = "HAFEN_ROUNDS";
 /// That number where nothing else is said.
@@ -39,6 +41,8 @@ pub struct Report {
     pub failure: Option<String>,
     /// The last events, for whoever looks into a failure.
     pub events: Vec<String>,
+    /// The end of each host's console log after a failure, with the output of Corosync and the other services.
+    pub consoles: Vec<String>,
     /// How long it took.
     pub took: Duration,
 }
@@ -93,9 +97,9 @@ impl Player<'_> {
             }
         }
         let failure = failure.or_else(|| self.last_checks(scenario).err());
-        let events = match failure {
-            Some(_) => self.last_events(),
-            None => Vec::new(),
+        let (events, consoles) = match failure {
+            Some(_) => (self.last_events(), self.console_tails()),
+            None => (Vec::new(), Vec::new()),
         };
         Report {
             name: scenario.name.clone(),
@@ -103,6 +107,7 @@ impl Player<'_> {
             skipped: self.skipped,
             failure,
             events,
+            consoles,
             took: began.elapsed(),
         }
     }
@@ -403,6 +408,17 @@ impl Player<'_> {
         }
     }
 
+    fn console_tails(&self) -> Vec<String> {
+        let spec = self.lab.spec();
+        let mut lines = Vec::new();
+        for host in spec.hosts.iter().chain(spec.net.iter().flat_map(|net| &net.qnetd)) {
+            let log = std::fs::read(self.lab.layout().console(&host.name)).unwrap_or_default();
+            lines.push(format!("--- end of the console log of {}", host.name));
+            lines.extend(tail(&String::from_utf8_lossy(&log), CONSOLE_LINES_SHOWN));
+        }
+        lines
+    }
+
     fn last_events(&self) -> Vec<String> {
         let events = world::events_since(self.lab, self.noted_ms);
         let skipped = events.len().saturating_sub(EVENTS_SHOWN);
@@ -413,5 +429,22 @@ impl Player<'_> {
             )
         };
         events.iter().skip(skipped).map(line).collect()
+    }
+}
+
+/// Returns the last `count` lines of a log. Repeated lines appear once, so that a restart loop does not hide its cause.
+fn tail(log: &str, count: usize) -> Vec<String> {
+    let mut seen = BTreeSet::new();
+    let mut lines: Vec<&str> = log.lines().rev().filter(|line| seen.insert(*line)).take(count).collect();
+    lines.reverse();
+    lines.into_iter().map(str::to_owned).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_restart_loop_does_not_hide_its_cause() {
+        let log = format!("boot\ncrash\n{}", "no Corosync\nrestart\n".repeat(100));
+        assert_eq!(super::tail(&log, 3), ["crash", "no Corosync", "restart"]);
     }
 }

@@ -73,7 +73,7 @@ pub(crate) fn scenario(name: &str, spec: LabSpec) {
     let (lab, _lease) = up(&place, spec);
     let scenario = Scenario::load(name).expect("the scenario is built in");
     let report = play(&lab, &scenario, &mut |step| println!("{step}"));
-    for line in report.findings.iter().chain(&report.events) {
+    for line in report.findings.iter().chain(&report.events).chain(&report.consoles) {
         println!("{line}");
     }
     println!("{:.1} s", report.took.as_secs_f32());
