@@ -7,9 +7,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
-use hafen_protocol::client::{LinkReport, Reply, StatusReport};
+use hafen_protocol::client::{Advice, LinkReport, Reply, StatusReport};
 use hafen_setup::check::{self, LinkState};
 use hafen_setup::comeback::{self, Place};
+use hafen_setup::offer::{self, Outdated};
 use hafen_setup::{Host, Paths, SetupError, migration, ring_check, surroundings, switch_over};
 
 use crate::clock;
@@ -31,6 +32,7 @@ pub(crate) struct Watch {
     place: Arc<Mutex<Place>>,
     links: Arc<Mutex<Links>>,
     looker: Option<Thread>,
+    started: Instant,
 }
 
 /// How this host's links are.
@@ -62,12 +64,14 @@ impl Watch {
     /// Looks from now on, in a thread that ends with the process. Only hosts on Corosync with certificates can ask others.
     pub(crate) fn start(config: &DaemonConfig) -> Self {
         let place = Arc::new(Mutex::new(Place::Among));
-        let mut watch = Self { place, links: Arc::default(), looker: None };
+        let mut watch = Self { place, links: Arc::default(), looker: None, started: Instant::now() };
         if matches!(config.bus, BusConfig::Corosync { plain_streams: false }) {
             let found = watch.clone();
             // Without the thread only this help is missing.
             let thread = thread::Builder::new().name("place".to_owned()).spawn(move || found.look());
             watch.looker = thread.ok().map(|thread| thread.thread().clone());
+            let offering = watch.clone();
+            let _ = thread::Builder::new().name("offer".to_owned()).spawn(move || offering.send_offers());
             let follow = || migration::follow(&Paths::default(), |text| tracing::warn!("{text}"));
             let _ = thread::Builder::new().name("libvirt".to_owned()).spawn(follow);
         }
@@ -83,6 +87,33 @@ impl Watch {
         if let Some(looker) = &self.looker {
             looker.unpark();
         }
+    }
+
+    /// Offers this host's corosync.conf to the others, and has a newly received offer handled at once.
+    fn send_offers(&self) {
+        let (mut sender, mut handled) = (offer::Sender::default(), None);
+        loop {
+            // The other thread reports a configuration that cannot be read.
+            let _ = Host::this(Paths::default()).and_then(|host| sender.send(&host));
+            let pending = offer::pending(&Paths::default());
+            if pending.is_some() && pending != handled {
+                self.hurry();
+            }
+            handled = pending;
+            thread::sleep(offer::INTERVAL);
+        }
+    }
+
+    /// The time by which every reachable host has offered its corosync.conf to this daemon. None if hosts send no offers.
+    pub(crate) fn offers_due(&self) -> Option<tokio::time::Instant> {
+        self.looker.as_ref().map(|_| (self.started + offer::ARRIVAL_TIMEOUT).into())
+    }
+
+    /// Why the host list of this status must not be used to proceed without a host, if it is known to be out of date.
+    pub(crate) fn outdated(&self, report: &StatusReport) -> Option<Outdated> {
+        self.looker.as_ref()?;
+        let place = *self.place.lock().unwrap_or_else(PoisonError::into_inner);
+        offer::outdated(&Paths::default(), place, report)
     }
 
     fn look(&self) {
@@ -105,7 +136,7 @@ impl Watch {
             drop(known);
             pause = match place {
                 Place::CaughtUp => FIRST_INTERVAL,
-                Place::KeptOut | Place::Alone => ALONE_INTERVAL,
+                Place::KeptOut | Place::Alone | Place::Outdated => ALONE_INTERVAL,
                 _ => (pause * 2).min(INTERVAL_MAXIMUM),
             };
             let slept = Instant::now();
@@ -140,9 +171,15 @@ impl Watch {
                 }
                 drop(links);
                 let place = *self.place.lock().unwrap_or_else(PoisonError::into_inner);
-                Reply::Status(Box::new(match ring_check::reason(&Paths::default()) {
-                    Some(reason) => staying_out(*report, &reason),
-                    None => with_place(*report, place),
+                let outdated = self.outdated(&report);
+                if outdated.is_some() {
+                    report.advice.retain(|advice| !matches!(advice, Advice::ProceedWithout { .. }));
+                }
+                Reply::Status(Box::new(match (ring_check::reason(&Paths::default()), outdated) {
+                    (Some(reason), _) => staying_out(*report, &reason),
+                    (None, Some(Outdated::Removed)) => with_place(*report, Place::Removed),
+                    (None, Some(outdated)) => with_outdated_list(*report, &outdated),
+                    (None, None) => with_place(*report, place),
                 }))
             }
             other => other,
@@ -185,6 +222,7 @@ fn said(found: &Result<Place, SetupError>) -> String {
         Ok(Place::KeptOut) => {
             format!("this host {}", ring_check::reason(&Paths::default()).unwrap_or_default())
         }
+        Ok(Place::Outdated) => format!("{}. {}", Outdated::File.cause(), Outdated::File.hint()),
         Ok(Place::CaughtUp) => {
             "corosync.conf was changed while this host was off: it has the new one now".to_owned()
         }
@@ -208,6 +246,19 @@ fn with_place(mut report: StatusReport, place: Place) -> StatusReport {
         // What it waits for will not come.
         report.waiting_for = Some("`hafen leave` on this host".to_owned());
         report.warnings = vec![comeback::REMOVED.to_owned()];
+    }
+    report
+}
+
+/// Replaces the node's advice on quorum, which counts the hosts of an old list.
+fn with_outdated_list(mut report: StatusReport, outdated: &Outdated) -> StatusReport {
+    let advised: Vec<String> =
+        report.hosts.iter().map(|host| Advice::ProceedWithout { host: host.name.clone() }.text()).collect();
+    let advises = |text: &String| advised.iter().any(|advice| text.contains(advice));
+    report.warnings.retain(|warning| !advises(warning));
+    report.warnings.insert(0, format!("{}. {}", outdated.cause(), outdated.hint()));
+    if report.waiting_for.as_ref().is_some_and(advises) {
+        report.waiting_for = Some("the current list of hosts".to_owned());
     }
     report
 }
@@ -244,7 +295,7 @@ fn staying_out(mut report: StatusReport, reason: &str) -> StatusReport {
 
 #[cfg(test)]
 mod tests {
-    use hafen_protocol::client::ResourceReport;
+    use hafen_protocol::client::{HostReport, ResourceReport};
 
     use super::*;
 
@@ -266,6 +317,20 @@ mod tests {
         assert!(
             matches!(&told.warnings[..], [one] if one.starts_with("this host stays out") && !one.contains("proceed"))
         );
+    }
+
+    #[test]
+    fn an_outdated_host_list_is_reported_instead_of_advice_on_quorum() {
+        let advice = Advice::ProceedWithout { host: "host2".into() }.text();
+        let report = StatusReport {
+            hosts: vec![HostReport { name: "host2".into(), ..HostReport::default() }],
+            waiting_for: Some(format!("quorum: {advice}")),
+            warnings: vec![format!("Start host2. {advice}"), "no fencing".into()],
+            ..StatusReport::default()
+        };
+        let report = with_outdated_list(report, &Outdated::Joins(vec!["host3".into()]));
+        assert!(!format!("{report:?}").contains("proceed-without"), "{report:?}");
+        assert!(report.warnings[0].contains("host3") && report.warnings[1] == "no fencing", "{report:?}");
     }
 
     #[test]

@@ -150,6 +150,8 @@ struct Shell {
     fences: fencing::Fences,
     /// Words of humans that a host is off, by the number of their request.
     words: BTreeMap<u64, word::Word>,
+    /// Requests to proceed without a host that came right after the start, with their numbers.
+    deferred: Vec<(u64, word::Word)>,
     place: Watch,
     guests: GuestWatch,
     site: SiteWatch,
@@ -209,6 +211,7 @@ impl Shell {
             agents: agents::Agents::default(),
             fences: fencing::Fences::new(),
             words: BTreeMap::new(),
+            deferred: Vec::new(),
             place: Watch::start(config),
             guests: GuestWatch::new(config),
             site: SiteWatch::new(config),
@@ -245,6 +248,7 @@ impl Shell {
             next = next.min(Instant::now() + Duration::from_millis(left));
         }
         next = next.min(self.fences.deadline()).min(self.load_due);
+        next = self.deferred_due().map_or(next, |due| next.min(due));
         self.refused.iter().fold(next, |next, (due, _)| next.min(*due))
     }
 
@@ -269,6 +273,7 @@ impl Shell {
             }
         }
         self.fences_timeout();
+        self.resume_deferred(instant);
         let (due, later) =
             std::mem::take(&mut self.refused).into_iter().partition(|(due, _)| *due <= instant);
         self.refused = later;

@@ -356,6 +356,11 @@ fn record(host: &Host) -> Result<BTreeMap<String, String>, SetupError> {
     Ok(serde_json::from_slice(&bytes).unwrap_or_default())
 }
 
+/// Whether all hosts agreed on this content of a file.
+pub(crate) fn is_agreed(host: &Host, path: &str, content: &[u8]) -> bool {
+    record(host).is_ok_and(|record| record.get(path) == Some(&disk::sha256_hex(content)))
+}
+
 /// Remembers that all hosts have these files with these digests.
 ///
 /// # Errors

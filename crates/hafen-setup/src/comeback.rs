@@ -2,17 +2,18 @@
 //!
 //! Hosts that are off do not keep the others from changing corosync.conf. With its old file a host cannot join the ring: Corosync
 //! ends where others have a newer one. So a host that sees no other one asks them, and takes over what they agreed on.
+//! Hosts that it does not know yet send it their file instead (see [`crate::offer`]).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::change::{self, ask_all};
 use crate::corosync_conf::{CorosyncConf, NodeEntry};
-use crate::host::{Host, SetupLock};
+use crate::host::{Host, SetupLock, parse_conf};
 use crate::peer::{Credentials, has_other_certificates, is_not_a_member, was_removed};
 use crate::request::{PeerReply, PeerRequest};
 use crate::services::Service;
-use crate::{SetupError, agreed, disk, ring_check, roster};
+use crate::{SetupError, agreed, disk, leave, offer, ring_check, roster};
 
 /// How long a host may take to answer.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -32,6 +33,8 @@ pub enum Place {
     Removed,
     /// It was alone with an old corosync.conf, and has that of the others now.
     CaughtUp,
+    /// Another host has a newer corosync.conf, which this host cannot install by itself.
+    Outdated,
     /// Its Corosync does not start, since it does not reach all members of the ring.
     KeptOut,
 }
@@ -51,9 +54,12 @@ struct Answers {
 
 fn ask(host: &Host, credentials: &Credentials, others: &[NodeEntry]) -> Answers {
     let mut answers = Answers::default();
+    let unaware = offer::unaware_peers(&host.paths);
     for (name, answer) in ask_all(host, credentials, others, &PeerRequest::Configuration, TIMEOUT) {
         match answer {
             Ok(PeerReply::Configuration { text, .. }) => drop(answers.texts.insert(name, text)),
+            // That host missed this host's join or a renewal of the certificates, so its refusal proves nothing.
+            Err(_) if unaware.contains(&name) => {}
             Err(error) if is_not_a_member(&error) => {
                 answers.strange += 1;
                 answers.agreed += usize::from(was_removed(&error));
@@ -78,6 +84,12 @@ impl Answers {
         newer.max().map(|(_, name, text)| (name, text))
     }
 
+    /// The text from [`Self::newer`], if it is agreed on the host that has it.
+    fn newer_agreed(&self, host: &Host, credentials: &Credentials, own: &CorosyncConf) -> Option<&str> {
+        let (name, text) = self.newer(host, own)?;
+        is_agreed(host, credentials, &own.node(name)?, text).then_some(text)
+    }
+
     /// Whether all hosts that answered say that this one is none of theirs.
     fn say_removed(&self) -> bool {
         self.strange > 0 && self.texts.is_empty()
@@ -92,6 +104,9 @@ pub(crate) fn is_removed(host: &Host, credentials: &Credentials, conf: &Corosync
 /// Whether others agreed to go on without this host, and nothing that runs there counts it any more. Hosts that were removed together
 /// with it may still list it.
 pub(crate) fn is_out(host: &Host, conf: &CorosyncConf) -> bool {
+    if offer::pending(&host.paths).is_some_and(|received| !received.lists(conf.node(&host.name).as_ref())) {
+        return true;
+    }
     let Ok(credentials) = host.credentials() else { return false };
     let answers = ask(host, &credentials, &host.others(conf));
     answers.agreed > 0 && answers.agreed == answers.strange && answers.newer(host, conf).is_none()
@@ -122,6 +137,16 @@ fn look_with(
     }
     let (conf, own_text) = (host.corosync_conf()?, host.corosync_text()?);
     let others = host.others(&conf);
+    if let Some(received) = offer::pending(&host.paths) {
+        let ring = host.services.ring_members()?;
+        // A member of the same ring may be one step ahead in a change that is still in progress.
+        if !ring.contains(&received.from) {
+            if !received.lists(conf.node(&host.name).as_ref()) {
+                return Ok(Place::Removed);
+            }
+            return catch_up(host, &received.offer.text, &ring, lock);
+        }
+    }
     let ring = host.services.ring_members().unwrap_or_default();
     let absent: Vec<NodeEntry> = others.iter().filter(|node| !ring.contains(&node.id)).cloned().collect();
     if absent.is_empty() {
@@ -131,6 +156,9 @@ fn look_with(
     if absent.len() < others.len() {
         // Hosts that were removed while they were off see each other, and may even have the old majority.
         let answers = ask(host, &credentials, &absent);
+        if let Some(text) = answers.newer_agreed(host, &credentials, &conf) {
+            return catch_up(host, text, &ring, lock);
+        }
         return Ok(match answers.texts.is_empty() {
             false => Place::Among,
             true if answers.agreed + answers.renewed > 0 => Place::Removed,
@@ -139,22 +167,35 @@ fn look_with(
     }
     let answers = ask(host, &credentials, &others);
     let is_old = |running: u64| running < conf.config_version();
-    if answers.texts.values().any(|text| Some(text) == own_text.as_ref())
-        && host.services.running_config_version().is_some_and(is_old)
-    {
+    let is_current = |text: &String| Some(text) == own_text.as_ref();
+    if answers.texts.values().any(is_current) && host.services.running_config_version().is_some_and(is_old) {
         // An earlier look ended before Corosync had it.
         renew_corosync(host)?;
         return Ok(Place::CaughtUp);
     }
-    let Some((name, text)) = answers.newer(host, &conf) else {
-        return Ok(if answers.say_removed() { Place::Removed } else { Place::Alone });
-    };
-    let node = others.iter().find(|node| node.name == name);
-    if !node.is_some_and(|node| is_agreed(host, &credentials, node, text)) || was_edited(host)? {
-        return Ok(Place::Alone);
+    match answers.newer_agreed(host, &credentials, &conf) {
+        Some(text) => catch_up(host, text, &ring, lock),
+        None if answers.say_removed() => Ok(Place::Removed),
+        None => Ok(Place::Alone),
+    }
+}
+
+/// Installs a newer agreed corosync.conf and restarts Corosync, unless that would do harm.
+fn catch_up(
+    host: &Host,
+    text: &str,
+    ring: &[u32],
+    lock: impl FnOnce() -> Result<Option<SetupLock>, SetupError>,
+) -> Result<Place, SetupError> {
+    // In a ring that runs resources, the other members would fence a host that restarts its Corosync.
+    if was_edited(host)? || ring.len() > 1 && leave::runs_something(host) {
+        return Ok(Place::Outdated);
     }
     let _lock = lock()?;
-    take_over(host, text)?;
+    // A command may have changed the file while it held the lock.
+    if host.corosync_conf()?.config_version() < parse_conf(text, change::PATH)?.config_version() {
+        take_over(host, text)?;
+    }
     Ok(Place::CaughtUp)
 }
 
@@ -169,8 +210,8 @@ fn is_agreed(host: &Host, credentials: &Credentials, node: &NodeEntry, text: &st
 
 /// Whether this host's corosync.conf is what all hosts agreed on.
 pub(crate) fn is_agreed_here(host: &Host) -> bool {
-    let own = agreed::list(host).unwrap_or_default().into_iter().find(|file| file.path == change::PATH);
-    own.is_some_and(|file| file.agreed.is_some() && file.agreed == file.digest)
+    let text = host.corosync_text().ok().flatten();
+    text.is_some_and(|text| agreed::is_agreed(host, change::PATH, text.as_bytes()))
 }
 
 /// Whether this host's own file was edited since it was the same on all hosts.

@@ -10,6 +10,7 @@ use crate::corosync_conf::CorosyncConf;
 use crate::host::{Host, parse_conf};
 use crate::init::daemon_json;
 use crate::membership::{Membership, in_foreign_cluster, interrupted, nothing_runs};
+use crate::offer;
 use crate::peer::{Connecting, Credentials, PORT_DEFAULT, PeerClient, is_not_a_member};
 use crate::pending::{Operation, Pending, put_store_aside};
 use crate::pki::{self, HostKey};
@@ -391,6 +392,7 @@ fn complete(host: &Host, pending: Pending, mut notes: Vec<String>) -> Result<Rep
     if comeback::look_locked(host)? == Place::Removed {
         return Err(SetupError::state(comeback::REMOVED, ""));
     }
+    offer::mark_peers_unaware(host)?;
     let conf = host.corosync_conf()?;
     // Before the daemon: guests may migrate here as soon as it runs.
     notes.extend(migration::set_up_new_host(host));

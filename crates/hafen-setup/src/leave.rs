@@ -250,7 +250,7 @@ fn go(host: &Host, last: bool, is_removed: bool) -> Result<Left, SetupError> {
 }
 
 /// Whether resources of the cluster run, as far as this host's daemon knows.
-fn runs_something(host: &Host) -> bool {
+pub(crate) fn runs_something(host: &Host) -> bool {
     running::status(host).is_some_and(|status| status.resources.iter().any(|one| !one.hosts.is_empty()))
 }
 

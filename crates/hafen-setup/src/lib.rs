@@ -27,6 +27,7 @@ pub mod measure;
 mod membership;
 pub mod migration;
 pub mod network;
+pub mod offer;
 mod paths;
 pub mod peer;
 mod pending;

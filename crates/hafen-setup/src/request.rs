@@ -66,6 +66,9 @@ pub enum PeerRequest {
     },
     /// The text of corosync.conf.
     Configuration,
+    /// The sender's agreed corosync.conf. The only request that a host outside the node list may send. Earlier versions
+    /// of hafen refuse it.
+    Offer(crate::offer::Offer),
     /// Get ready to replace corosync.conf.
     Prepare {
         /// The SHA-256 of what it replaces.

@@ -1,14 +1,27 @@
 //! The hosts of the cluster, as this host knew them last: what counts while corosync.conf cannot be read, also after a restart.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
 use crate::corosync_conf::{CorosyncConf, NodeEntry};
-use crate::{Paths, SetupError, disk};
+use crate::{Paths, SetupError, clock, disk};
 
 /// The file, as hosts see it.
 pub(crate) const PATH: &str = "/var/lib/hafen/known-hosts.json";
+
+/// Limit of removed hosts whose addresses are kept.
+const REMOVED_MAXIMUM: usize = 32;
+
+/// A host that was removed from the cluster. It may have been off, and not know it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RemovedHost {
+    /// Its last entry in the node list.
+    pub node: NodeEntry,
+    /// The time of the removal, in seconds since the Unix epoch.
+    pub removed_seconds: u64,
+}
 
 /// What is kept.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,6 +36,9 @@ pub(crate) struct Roster {
     /// The hosts with their addresses: where to ask for a corosync.conf that is broken here.
     #[serde(default)]
     pub(crate) nodes: Vec<NodeEntry>,
+    /// The hosts that were removed last, newest first.
+    #[serde(default)]
+    pub(crate) removed: Vec<RemovedHost>,
 }
 
 impl Roster {
@@ -36,7 +52,29 @@ impl Roster {
         let names =
             conf.nodes().into_iter().map(|node| node.name).chain(self.names.iter().cloned()).collect();
         let highest_id = self.highest_id.max(hosts.last().copied().unwrap_or(0));
-        Self { highest_id, hosts, names, nodes: conf.nodes() }
+        let mut next = Self { highest_id, hosts, names, nodes: conf.nodes(), removed: Vec::new() };
+        let removed_seconds = clock::wall_seconds();
+        let earlier = self.nodes.iter().map(|node| RemovedHost { node: node.clone(), removed_seconds });
+        next.add_removed(self.removed.iter().cloned().chain(earlier));
+        next
+    }
+
+    /// Records removed hosts. Skips current members, also those that have joined again with a new node ID.
+    fn add_removed(&mut self, candidates: impl Iterator<Item = RemovedHost>) {
+        for one in candidates {
+            let is_member =
+                self.nodes.iter().any(|node| node.id == one.node.id || node.name == one.node.name);
+            if !is_member && self.removed.iter().all(|known| known.node.id != one.node.id) {
+                self.removed.push(one);
+            }
+        }
+        self.removed.sort_by_key(|one| (Reverse(one.removed_seconds), one.node.id));
+        self.removed.truncate(REMOVED_MAXIMUM);
+    }
+
+    /// Whether this node ID belongs to a removed host. IDs only grow, so a higher one belongs to a host that joined later.
+    pub(crate) fn is_former(&self, id: u32) -> bool {
+        id <= self.highest_id && !self.hosts.contains(&id)
     }
 
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
@@ -67,4 +105,16 @@ pub(crate) fn now(paths: &Paths) -> Option<Roster> {
         }
         _ => Roster::load(paths),
     }
+}
+
+/// Adds the removals that another host knows of. This host's corosync.conf must be at least as new as that host's:
+/// otherwise new members would count as removed.
+///
+/// # Errors
+/// When the file cannot be written.
+pub(crate) fn merge(paths: &Paths, highest_id: u32, removed: &[RemovedHost]) -> Result<(), SetupError> {
+    let Some(known) = now(paths) else { return Ok(()) };
+    let mut merged = Roster { highest_id: known.highest_id.max(highest_id), ..known.clone() };
+    merged.add_removed(removed.iter().cloned());
+    if merged == known { Ok(()) } else { disk::write_whole(&paths.at(PATH), &merged.to_bytes(), 0o600) }
 }

@@ -12,7 +12,7 @@ use crate::pki::Authority;
 use crate::request::{FileContent, JoinReply, JoinRequest, Joiner, PeerReply, PeerRequest, Welcome};
 use crate::token::{Admission, TokenStore};
 use crate::{
-    Paths, SetupError, agreed, change, clock, disk, facts, leave, measure, migration, remote, renewal,
+    Paths, SetupError, agreed, change, clock, disk, facts, leave, measure, migration, offer, remote, renewal,
     resolve, roster, running, site, switch_over,
 };
 
@@ -189,6 +189,7 @@ fn carry_out(host: &Host, from: u32, request: PeerRequest) -> Result<(), SetupEr
             agreed::put(host, &path, content.as_ref(), expected.as_deref())
         }
         PeerRequest::Agree { digests } => agreed::agree_here(host, &digests),
+        PeerRequest::Offer(offered) => offer::receive(host, from, offered),
         PeerRequest::Prepare { base, text } => change::prepare_here(host, &base, &text),
         PeerRequest::Commit { digest } => change::commit_here(host, &digest),
         PeerRequest::Abandon { digest } => change::abandon_here(host, &digest),
@@ -210,6 +211,9 @@ impl Handler for Service {
     }
 
     fn outside(&self, id: u32) -> Outside {
+        if roster::now(self.paths()).is_some_and(|roster| id > roster.highest_id) {
+            return Outside::Unknown;
+        }
         match self.host() {
             Ok(host) if running::counts(&host, id) => Outside::BeingTakenOut,
             Ok(host) if comeback::is_agreed_here(&host) => Outside::Agreed,
@@ -226,7 +230,7 @@ impl Handler for Service {
 
     fn peer(&self, from: u32, request: PeerRequest) -> PeerReply {
         // A connection may outlive the membership of its host.
-        if !matches!(request, PeerRequest::Echo { .. }) && !self.is_member(from) {
+        if !matches!(request, PeerRequest::Echo { .. } | PeerRequest::Offer(_)) && !self.is_member(from) {
             return not_a_member(from, self.outside(from));
         }
         self.answer(from, request).unwrap_or_else(|error| {

@@ -10,6 +10,12 @@ pub(super) struct Word {
     body: Request,
 }
 
+impl Word {
+    fn lowers_quorum(&self) -> bool {
+        matches!(self.body, Request::ProceedWithout { .. })
+    }
+}
+
 /// The host that a request says is off.
 fn said_off(body: &Request) -> Option<&str> {
     match body {
@@ -44,6 +50,10 @@ impl Shell {
         }
         let host = said_off(&body).map(str::to_owned);
         let word = Word { user, body };
+        if word.lowers_quorum() && self.place.offers_due().is_some_and(|due| Instant::now() < due) {
+            // The daemon has just started, and a newer host list may be on its way.
+            return self.deferred.push((request, word));
+        }
         if self.connection.is_none() {
             return self.word_counts(request, word);
         }
@@ -76,7 +86,31 @@ impl Shell {
         None
     }
 
-    fn word_counts(&mut self, request: u64, Word { user, body }: Word) {
+    /// When the deferred requests are due, if there are any.
+    pub(super) fn deferred_due(&self) -> Option<Instant> {
+        self.place.offers_due().filter(|_| !self.deferred.is_empty())
+    }
+
+    /// Handles the deferred requests whose clients still wait.
+    pub(super) fn resume_deferred(&mut self, now: Instant) {
+        if self.deferred_due().is_some_and(|due| due <= now) {
+            for (request, Word { user, body }) in std::mem::take(&mut self.deferred) {
+                if self.askers.contains_key(&request) {
+                    self.weigh(request, user, body);
+                }
+            }
+        }
+    }
+
+    fn word_counts(&mut self, request: u64, word: Word) {
+        if word.lowers_quorum()
+            && let Some(outdated) = self.place.outdated(&self.node.report())
+        {
+            let message = format!("{}. Nothing was changed", outdated.cause());
+            let failure = Failure { kind: "outdated-host-list".to_owned(), message, mend: outdated.hint() };
+            return self.reply(request, Reply::Failed(failure));
+        }
+        let Word { user, body } = word;
         self.feed(match user {
             Some(user) => Input::ClientAs { request, user, body },
             None => Input::Client { request, body },

@@ -218,7 +218,11 @@ async fn serve(socket: TcpStream, place: Place, shared: Arc<Shared>) -> io::Resu
     let refusal = move || (!asked.is_member(from)).then(|| not_a_member(from, asked.outside(from)));
     let refusal = tokio::task::spawn_blocking(refusal).await;
     if let Some(refusal) = refusal.unwrap_or_else(|_| Some(not_a_member(from, Outside::Unlisted))) {
-        return timeout_at(greeted, wire::send(&mut stream, &wire::encode(&refusal)?)).await?;
+        let reply = match alpn == PEER_ALPN {
+            true => answer_offer(&mut stream, greeted, from, &shared).await?.unwrap_or(refusal),
+            false => refusal,
+        };
+        return timeout_at(greeted, wire::send(&mut stream, &wire::encode(&reply)?)).await?;
     }
     let permit = timeout_at(greeted, shared.connections_of(from).acquire_owned()).await?;
     let Ok(_permit) = permit else { return Ok(()) };
@@ -234,6 +238,21 @@ async fn serve(socket: TcpStream, place: Place, shared: Arc<Shared>) -> io::Resu
     Ok(())
 }
 
+/// Reads one request of a host outside the node list, and answers it only if it is an offer of corosync.conf.
+/// That host may have joined while this one was off.
+async fn answer_offer<S: AsyncRead + Unpin>(
+    stream: &mut S,
+    deadline: Instant,
+    from: u32,
+    shared: &Shared,
+) -> io::Result<Option<PeerReply>> {
+    let frame = timeout_at(deadline, wire::receive(stream, STRANGER_BYTES_MAXIMUM)).await?;
+    let request = frame.ok().flatten().and_then(|bytes| serde_json::from_slice(&bytes).ok());
+    let Some(request @ PeerRequest::Offer(_)) = request else { return Ok(None) };
+    let handler = Arc::clone(&shared.handler);
+    Ok(tokio::task::spawn_blocking(move || handler.peer(from, request)).await.ok())
+}
+
 /// What a host is told that is not in the cluster.
 pub(crate) const NOT_LISTED: &str = "is not in this cluster's nodelist";
 
@@ -246,6 +265,8 @@ pub enum Outside {
     BeingTakenOut,
     /// The list without it is what all hosts agreed on.
     Agreed,
+    /// It is newer than every host that this one has known, so this host's list is out of date.
+    Unknown,
 }
 
 const BEING_TAKEN_OUT: &str = ", and is being taken out of what runs";
@@ -276,6 +297,15 @@ pub(crate) fn not_a_member(id: u32, outside: Outside) -> PeerReply {
         Outside::Unlisted => "",
         Outside::BeingTakenOut => BEING_TAKEN_OUT,
         Outside::Agreed => AGREED,
+        // Without `NOT_LISTED`, which every release takes for a removal.
+        Outside::Unknown => {
+            return PeerReply::Refused {
+                kind: Kind::State,
+                what: format!("its corosync.conf is older than the join of host {id}"),
+                mend: "It gets the current file within seconds. If this persists, run 'hafen status' there"
+                    .to_owned(),
+            };
+        }
     };
     let what = format!("host {id} {NOT_LISTED}{how_far}");
     let mend = "It was removed, or corosync.conf differs between the hosts: look with 'hafen files'";

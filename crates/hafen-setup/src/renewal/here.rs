@@ -73,6 +73,7 @@ impl Renewal {
             (format!("/etc/hafen/pki/{}", pki::CA_FILE), digest(&self.authority)),
             (format!("/etc/hafen/pki/{}", pki::CA_KEY_FILE), digest(&self.authority_key)),
         ]);
+        crate::offer::mark_peers_unaware(host)?;
         agreed::agree_here(host, &digests)
     }
 }

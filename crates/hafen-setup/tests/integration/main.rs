@@ -5,6 +5,7 @@ mod cluster;
 mod guards;
 mod members;
 mod migration;
+mod offers;
 mod port;
 mod renewal;
 mod stage;

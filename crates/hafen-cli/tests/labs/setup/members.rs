@@ -110,6 +110,53 @@ fn the_last_of_three_goes_on_by_an_operators_word() {
     settled(&lab, 3);
 }
 
+/// Sets up a cluster of host2 and host3, and of host1, which has been off since before host3 joined.
+fn host1_misses_a_join(lab: &Lab) {
+    set_up(lab, 2);
+    off_for_good(lab, "host2", &["host1"]);
+    does(lab, "host3", &invited(lab, "host2"));
+    settled_on(lab, &["host2", "host3"]);
+}
+
+#[test]
+fn a_host_that_missed_a_join_forms_a_majority_with_the_new_host() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, bare(3));
+    host1_misses_a_join(&lab);
+    lab.power().off("host2").expect("off");
+    lab.power().on("host1").expect("on");
+    until("host1 and host3 have quorum", || {
+        let status = shell(&lab, "host3", "hafen status");
+        assert!(!status.contains("was removed"), "{status}");
+        shell(&lab, "host1", "hafen status").contains(", quorate")
+    });
+    assert_eq!(corosync_runs_with(&lab, "host1"), "host1 host2 host3");
+}
+
+/// host3 has no Corosync here, so host1 gets the new corosync.conf and still meets nobody.
+#[test]
+fn full_a_host_that_missed_a_join_does_not_proceed_on_its_old_list() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, bare(3));
+    host1_misses_a_join(&lab);
+    lab.power().off("host2").expect("off");
+    does(&lab, "host3", "/usr/bin/lab-service stop corosync");
+    lab.power().on("host1").expect("on");
+    until("host1 answers", || shell(&lab, "host1", "hafen status").contains("host2"));
+    refuses(&lab, "host1", "hafen quorum proceed-without host2 --yes-host host2", &["Nothing was changed"]);
+    until("host1 names host3", || shell(&lab, "host1", "hafen status").contains("the join of host3"));
+    let status = shell(&lab, "host1", "hafen status; hafen quorum; hafen status --json");
+    assert!(!status.contains("proceed-without"), "{status}");
+    does(&lab, "host3", "/usr/bin/lab-service start corosync");
+    until("host1 has quorum", || shell(&lab, "host1", "hafen status").contains(", quorate"));
+}
+
 /// The third host is in the list of hosts, and does not run yet.
 #[test]
 fn a_host_may_be_lost_while_another_joins() {
