@@ -23,6 +23,7 @@ pub(super) fn judge(situation: &Situation, lines: &mut Lines) {
         agents(survey, cib, &migrating, lines);
     }
     definitions(survey, lines);
+    xendomains(survey, lines);
     if survey.libvirts().next().is_none() {
         return;
     }
@@ -56,6 +57,21 @@ fn definitions(survey: &Survey, lines: &mut Lines) {
                 "Run `virsh undefine --keep-nvram --keep-tpm NAME` there. Shut a guest with a TPM down first",
             );
         }
+    }
+}
+
+fn xendomains(survey: &Survey, lines: &mut Lines) {
+    let armed = survey.hosts.iter().filter(|(_, facts)| facts.xendomains_interferes);
+    let hosts: Vec<String> = armed.map(|(name, _)| name.clone()).collect();
+    if !hosts.is_empty() {
+        let what = format!("on {}, xendomains can save, restore or stop the cluster's VMs", names(&hosts));
+        lines.warning(Topic::Machines, what, SET_UP);
+    }
+    for (host, facts) in survey.hosts.iter().filter(|(_, facts)| !facts.saved_images.is_empty()) {
+        let level = if facts.xendomains_interferes { Level::Error } else { Level::Warning };
+        let vms = names(&facts.saved_images);
+        let what = format!("{host} has a saved image of {vms}: restoring it can run the VM twice");
+        lines.add(Topic::Machines, level, what, SET_UP);
     }
 }
 

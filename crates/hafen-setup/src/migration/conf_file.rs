@@ -21,7 +21,15 @@ pub(super) struct ConfFile {
 
 /// The value, if the line sets this key.
 fn value<'a>(line: &'a str, key: &str) -> Option<&'a str> {
-    let rest = line.trim_start().strip_prefix(key)?.trim_start().strip_prefix('=')?.trim_start();
+    let line = line.trim_start();
+    let rest = line
+        .strip_prefix("export ")
+        .unwrap_or(line)
+        .trim_start()
+        .strip_prefix(key)?
+        .trim_start()
+        .strip_prefix('=')?
+        .trim_start();
     match rest.chars().next() {
         Some(quote @ ('"' | '\'')) => rest[1..].split(quote).next(),
         _ => rest.split('#').next().map(str::trim),
@@ -40,6 +48,11 @@ impl ConfFile {
 
     pub(super) fn get(&self, key: &str) -> Option<&str> {
         self.lines.iter().find_map(|line| value(line, key))
+    }
+
+    /// All values of a key. In a shell script, the last one counts.
+    pub(super) fn values<'a>(&'a self, key: &'a str) -> impl Iterator<Item = &'a str> {
+        self.lines.iter().filter_map(move |line| value(line, key))
     }
 
     fn position(&self, key: &str) -> Option<usize> {

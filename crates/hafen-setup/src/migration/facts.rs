@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::certificates::{self, LIBVIRT};
 use super::settings::{GUESTS, Settings};
-use super::{Guest, handshake, in_time, libvirtd};
+use super::{Guest, handshake, in_time, libvirtd, xendomains};
 use crate::{Host, Paths, SetupError};
 
 /// Facts of one host. Fields that are added have defaults.
@@ -28,6 +28,10 @@ pub struct VmFacts {
     pub libvirt_xen: Vec<String>,
     /// The resources that are PV guests, if this host's Xen cannot migrate those.
     pub immovable_pv: Vec<String>,
+    /// Whether xendomains can save, restore, migrate or stop the cluster's VMs.
+    pub xendomains_interferes: bool,
+    /// The resources of which xendomains has a saved image.
+    pub saved_images: Vec<String>,
 }
 
 /// How libvirt is set up on a host.
@@ -74,6 +78,11 @@ pub(super) fn gather(host: &Host, guests: &[Guest], targets: &[String]) -> Resul
             defined_twice: ids(Guest::is_defined_twice),
             libvirt_xen: ids(Guest::is_libvirt_xen),
             immovable_pv: pv.unwrap_or_default(),
+            xendomains_interferes: xendomains::is_armed(&host)?,
+            saved_images: xendomains::saved_images(&host.paths, &guests)?
+                .into_iter()
+                .map(|(id, _)| id)
+                .collect(),
         })
     })
 }

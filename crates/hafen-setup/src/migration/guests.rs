@@ -21,6 +21,9 @@ pub struct Guest {
     /// The definition that the cluster keeps, packed. It counts before the file.
     stored: Option<String>,
     is_xl: bool,
+    /// The parameter `name`.
+    #[serde(default)]
+    name: Option<String>,
 }
 
 pub(super) fn of(cib: &Cib) -> Vec<Guest> {
@@ -35,6 +38,7 @@ pub(super) fn of(cib: &Cib) -> Vec<Guest> {
             id: machine.id,
             file,
             stored,
+            name: resource.instance_attribute("name").map(str::to_owned),
             is_xl: matches!(machine.agent, VmAgent::Xen | VmAgent::HafenXen),
         })
     };
@@ -56,6 +60,16 @@ impl Guest {
 
     fn name(&self, paths: &Paths) -> Option<String> {
         Some(self.domain(paths)?.root().child("name")?.text().trim().to_owned())
+            .filter(|name| !name.contains('/'))
+    }
+
+    /// The name of its domain under Xen, which is also the name of its saved image.
+    pub(super) fn xen_name(&self, paths: &Paths) -> Option<String> {
+        if !self.is_xl {
+            return self.name(paths);
+        }
+        let in_file = || XlConfig::parse(&self.text(paths)?).value("name").map(str::to_owned);
+        Some(self.name.clone().or_else(in_file).unwrap_or_else(|| self.id.clone()))
             .filter(|name| !name.contains('/'))
     }
 
@@ -99,13 +113,16 @@ impl Guest {
     }
 }
 
-/// Turns autostart off for the cluster's guests, and for no others. Returns a note for each.
-pub(super) fn end_autostart(host: &Host) -> Result<Vec<String>, SetupError> {
-    // A host that joins has no daemon yet.
+/// The VMs in the configuration of this host's daemon. A host that joins has no daemon yet.
+pub(super) fn of_cluster(host: &Host) -> Vec<Guest> {
     let xml =
         Client::connect(&host.paths.daemon_socket(), DAEMON_TIMEOUT).and_then(|mut client| client.cib(false));
-    let Some(cib) = xml.ok().and_then(|xml| Cib::parse(&xml).ok()) else { return Ok(Vec::new()) };
-    let (guests, paths) = (of(&cib), host.paths.clone());
+    xml.ok().and_then(|xml| Cib::parse(&xml).ok()).map(|cib| of(&cib)).unwrap_or_default()
+}
+
+/// Turns autostart off for the cluster's guests, and for no others. Returns a note for each.
+pub(super) fn end_autostart(host: &Host) -> Result<Vec<String>, SetupError> {
+    let (guests, paths) = (of_cluster(host), host.paths.clone());
     let found: Vec<(String, PathBuf)> = in_time("reading the guests' definitions", move || {
         Ok(guests.iter().filter_map(|guest| guest.autostart(&paths)).collect())
     })?;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::settings::Settings;
-use super::{Leases, Options, certificates, guests, leases, libvirtd};
+use super::{Leases, Options, certificates, guests, leases, libvirtd, xendomains};
 use crate::{Host, Paths, SetupError};
 
 /// How often the daemon looks whether the certificates are up to date.
@@ -21,6 +21,8 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(300);
 pub struct Outcome {
     /// Whether libvirt is installed.
     pub has_libvirt: bool,
+    /// Whether Xen's `xendomains` service is installed.
+    pub has_xendomains: bool,
     /// Whether libvirtd was restarted with new settings.
     pub restarted: bool,
     /// The folder for leases, if they are on.
@@ -39,6 +41,18 @@ fn lock(paths: &Paths) -> Result<File, SetupError> {
 }
 
 pub(super) fn set_up(host: &Host, options: &Options) -> Result<Outcome, SetupError> {
+    let has_xendomains = xendomains::is_installed(&host.paths);
+    let mut notes = Vec::new();
+    // First, so that it does not depend on libvirt's set-up.
+    if has_xendomains {
+        let _lock = lock(&host.paths)?;
+        notes = xendomains::disarm(host)?;
+    }
+    let outcome = set_up_libvirt(host, options)?;
+    Ok(Outcome { has_xendomains, notes: [notes, outcome.notes].concat(), ..outcome })
+}
+
+fn set_up_libvirt(host: &Host, options: &Options) -> Result<Outcome, SetupError> {
     if !libvirtd::is_installed(&host.paths) {
         return Ok(Outcome::default());
     }
@@ -93,7 +107,7 @@ fn apply(host: &Host, options: &Options) -> Result<Outcome, SetupError> {
         ));
     }
     let restarted = restart_if_due(host, &mut notes)?;
-    Ok(Outcome { has_libvirt: true, restarted, leases, notes })
+    Ok(Outcome { has_libvirt: true, restarted, leases, notes, ..Outcome::default() })
 }
 
 fn update_certificates(host: &Host, settings: &Settings) -> Result<(), SetupError> {
@@ -135,7 +149,7 @@ pub(super) fn refresh(host: &Host) -> Result<Outcome, SetupError> {
         }
     }
     let restarted = restart_if_due(host, &mut notes)?;
-    Ok(Outcome { has_libvirt: true, restarted, leases: settings.leases(), notes })
+    Ok(Outcome { has_libvirt: true, restarted, leases: settings.leases(), notes, ..Outcome::default() })
 }
 
 /// Keeps libvirt's certificates in step with the cluster's key and hosts, for a thread of the daemon. A host that was off
@@ -159,12 +173,13 @@ pub fn follow(paths: &Paths, tell: impl Fn(&str)) -> ! {
     }
 }
 
-/// Closes the channel, and gives libvirt its earlier settings back.
+/// Closes the channel, and gives libvirt and xendomains their earlier settings back.
 ///
 /// # Errors
 /// When a file cannot be changed, or libvirtd cannot be restarted now.
 pub fn close(host: &Host) -> Result<(), SetupError> {
     let _lock = lock(&host.paths)?;
+    xendomains::restore(host)?;
     take_back(host)
 }
 

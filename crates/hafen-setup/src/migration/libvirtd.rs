@@ -31,11 +31,11 @@ pub(super) fn is_installed(paths: &Paths) -> bool {
     paths.at(LIBVIRTD_CONF).exists() && paths.at("/usr/sbin/libvirtd").exists()
 }
 
-fn has_systemd(host: &Host) -> bool {
+pub(super) fn has_systemd(host: &Host) -> bool {
     *host.services.manager() == Manager::Systemd
 }
 
-fn systemctl(arguments: &[&str]) -> Result<(), SetupError> {
+pub(super) fn systemctl(arguments: &[&str]) -> Result<(), SetupError> {
     services::output(Path::new("systemctl"), arguments, SYSTEMCTL_TIMEOUT).map(drop)
 }
 

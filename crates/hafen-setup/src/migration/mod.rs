@@ -12,6 +12,7 @@ mod here;
 mod leases;
 mod libvirtd;
 mod settings;
+mod xendomains;
 
 use std::collections::BTreeMap;
 use std::thread;
@@ -245,10 +246,11 @@ pub fn set_up_all(host: &Host, options: &Options) -> Result<ByHost<Outcome>, Set
     Ok(outcomes(ask(host, &nodes, &Question::SetUp(options))?))
 }
 
-/// Sets libvirt up on a host that begins or joins a cluster. Returns warnings, since libvirt must not fail either command.
+/// Sets libvirt and Xen up on a host that begins or joins a cluster. Returns warnings, since libvirt must not fail either command.
 pub fn set_up_new_host(host: &Host) -> Vec<String> {
     if !libvirtd::is_installed(&host.paths) {
-        return Vec::new();
+        let failed = |error| vec![format!("xendomains is not set up: {error}. Then run 'hafen vm setup'")];
+        return here::set_up(host, &Options::default()).map_or_else(failed, |outcome| outcome.notes);
     }
     let mut notes = Vec::new();
     let leases = inherited_leases(host).unwrap_or_else(|error| {

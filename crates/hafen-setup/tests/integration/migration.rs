@@ -240,3 +240,27 @@ fn the_check_warns_of_pv_guests_that_cannot_migrate() {
         );
     }
 }
+
+#[test]
+fn xendomains_no_longer_saves_or_restores_guests() {
+    const XENDOMAINS: &str = "/etc/default/xendomains";
+    const DEBIANS: &str = "XENDOMAINS_MIGRATE=\nXENDOMAINS_SAVE=/var/lib/xen/save\nXENDOMAINS_RESTORE=true\n";
+    let stage = Stage::new(1);
+    stage.write(1, XENDOMAINS, DEBIANS);
+    stage.write(1, "/vm", "name = 'web'\n");
+    stage.write(1, "/var/lib/xen/save/web", "memory");
+    let before = surveyed(&stage, cib("hafen", "xen", ""));
+    assert!(
+        before.contains("xendomains can save") && before.contains("Error host1 has a saved image of vm"),
+        "{before}"
+    );
+
+    assert!(set_up(&stage, &Options::default()).contains("xendomains no longer saves"));
+    let text = stage.text(1, XENDOMAINS).unwrap();
+    let values = text.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once('='));
+    assert!(values.into_iter().all(|(_, value)| value.is_empty() || value.starts_with("\"\"")), "{text}");
+    assert!(!surveyed(&stage, cib("hafen", "xen", "")).contains("xendomains can save"));
+
+    migration::close(stage.host(1)).unwrap();
+    assert_eq!(stage.text(1, XENDOMAINS).unwrap(), DEBIANS);
+}

@@ -40,13 +40,15 @@ pub(super) fn run(arguments: VmSetup) -> anyhow::Result<ExitCode> {
 }
 
 fn tell(name: &str, outcome: &Outcome) {
-    if !outcome.has_libvirt {
-        outln!("{name}: libvirt is not installed");
-        return;
-    }
     let leases =
         outcome.leases.as_ref().map_or("no leases".to_owned(), |folder| format!("leases in {folder}"));
-    outln!("{name}: set up, {leases}{}", if outcome.restarted { ", libvirtd restarted" } else { "" });
+    if outcome.has_libvirt {
+        outln!("{name}: set up, {leases}{}", if outcome.restarted { ", libvirtd restarted" } else { "" });
+    } else if outcome.has_xendomains {
+        outln!("{name}: xendomains is set up, libvirt is not installed");
+    } else {
+        outln!("{name}: libvirt is not installed");
+    }
     for note in &outcome.notes {
         eprintln!("note: {name}: {note}");
     }
