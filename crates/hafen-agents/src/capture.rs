@@ -1,5 +1,6 @@
 //! What is kept of an agent's output: bounded, however much it writes.
 
+use crate::outcome::shortened;
 use std::collections::VecDeque;
 
 /// The beginning and the end of a stream of bytes.
@@ -51,9 +52,6 @@ fn is_harmless(letter: char) -> bool {
     !letter.is_control() && letter != '\u{fffe}' && letter != '\u{ffff}' || matches!(letter, '\n' | '\t')
 }
 
-/// The longest exit reason that is kept, in characters.
-const EXIT_REASON_LIMIT_CHARS: usize = 500;
-
 /// The prefix by which agents mark a line of their standard error as the reason for their exit code.
 pub(crate) const EXIT_REASON_PREFIX: &str = "ocf-exit-reason:";
 
@@ -63,29 +61,10 @@ pub(crate) fn exit_reason(stderr: &str) -> Option<String> {
     shortened(reason)
 }
 
-/// What fence agents write after every error.
-const USAGE_HINT: &str = "Please use '-h' for usage";
-
-/// The last line that says anything, for agents that give no marked reason; without the time and the level before it.
-#[must_use]
-pub fn last_line(stderr: &str) -> Option<String> {
-    let says = |line: &&str| !line.ends_with(USAGE_HINT);
-    stderr.lines().map(str::trim).rev().filter(says).find_map(|line| {
-        let logged = line
-            .split_once(" ERROR: ")
-            .filter(|(time, _)| time.starts_with(|char: char| char.is_ascii_digit()));
-        shortened(logged.map_or(line, |(_, text)| text))
-    })
-}
-
-fn shortened(line: &str) -> Option<String> {
-    let line = line.trim();
-    (!line.is_empty()).then(|| line.chars().take(EXIT_REASON_LIMIT_CHARS).collect())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::last_line;
 
     #[test]
     fn short_output_is_kept_whole() {

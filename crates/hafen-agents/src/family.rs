@@ -1,45 +1,10 @@
-//! Which protocol a fence agent speaks, by its name.
+//! Translates cluster-glue's fence plugins into agents that can be run.
 
 use std::collections::BTreeMap;
 
 use hafen_cib::old_names::exchanged;
 
 use crate::fence::FenceInvocation;
-
-/// How a fence agent is spoken to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FenceFamily {
-    /// fence-agents: options on standard input, and a `status` that tells whether the target is on.
-    FenceAgents,
-    /// cluster-glue's `external/NAME`: parameters in the environment; `status` tells about the device alone.
-    External,
-    /// `meatware`: a human does it, and says so.
-    Meatware,
-    /// `null`: nothing is done.
-    Null,
-}
-
-/// The folder of cluster-glue's plugins in a type: `external/rackpdu`.
-pub(crate) const EXTERNAL_PREFIX: &str = "external/";
-
-impl FenceFamily {
-    /// The family of an agent's type.
-    pub fn of(kind: &str) -> Self {
-        match kind {
-            "meatware" => Self::Meatware,
-            "null" | "external/null" => Self::Null,
-            // cluster-glue's plugin in C and its script do the same.
-            "ssh" => Self::External,
-            _ if kind.starts_with(EXTERNAL_PREFIX) => Self::External,
-            _ => Self::FenceAgents,
-        }
-    }
-
-    /// Whether the agent's `status` tells whether the target is off.
-    pub fn reads_back(self) -> bool {
-        self == Self::FenceAgents
-    }
-}
 
 /// cluster-glue's plugins in C, which only its own library can load, and the agents of fence-agents that drive the same devices.
 const PLUGINS_IN_C: &[(&str, Option<&str>)] = &[
@@ -98,6 +63,7 @@ impl FenceInvocation {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::FenceFamily;
 
     #[test]
     fn old_names_are_translated_with_a_note() {

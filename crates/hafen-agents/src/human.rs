@@ -15,8 +15,8 @@ use rustix::fs::{CWD, FileType, Mode, OFlags};
 use tokio::net::unix::pipe;
 
 use crate::external::wrapped;
-use crate::family::FenceFamily;
 use crate::fence::FenceInvocation;
+use crate::name::FenceFamily;
 use crate::outcome::{OcfExitCode, OpStatus, Outcome};
 
 /// Where fencings wait for a human.

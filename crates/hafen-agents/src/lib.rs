@@ -12,22 +12,21 @@ mod fence;
 mod human;
 mod init;
 mod metadata;
-mod name;
 mod ocf;
-mod outcome;
 mod paths;
 mod run;
 pub mod secrets;
 mod systemd;
 
-pub use capture::last_line;
-pub use family::{FenceFamily, translated};
+use hafen_engine::{name, outcome};
+
+pub use family::translated;
 pub use fence::FenceInvocation;
 pub use human::{ConfirmError, MEATWARE_DIR, meatclient_confirm, meatware_waiting};
 pub use metadata::{METADATA_LENGTH_LIMIT_BYTES, MetadataError, metadata_of};
-pub use name::{AgentClass, AgentName, AgentNameError};
-pub use ocf::{Invocation, REMOTE_CALL, STATE_FOLDER, TOOL_PATH};
-pub use outcome::{OcfExitCode, OpStatus, Outcome};
+pub use name::{AgentClass, AgentName, AgentNameError, FenceFamily, REMOTE_CALL};
+pub use ocf::{Invocation, STATE_FOLDER, TOOL_PATH};
+pub use outcome::{OcfExitCode, OpStatus, Outcome, last_line};
 pub use paths::{AgentPaths, FindError};
 pub use run::{
     Agents, AnnounceTo, KILL_WAIT, NotStarted, RunningAgent, STDERR_LIMIT_BYTES, STDOUT_LIMIT_BYTES,

@@ -7,9 +7,9 @@ use hafen_cib::metadata::AgentMetadata;
 use hafen_cib::xml::ParseError;
 
 use crate::external;
-use crate::family::FenceFamily;
 use crate::fence::FenceInvocation;
 use crate::init;
+use crate::name::FenceFamily;
 use crate::name::{AgentClass, AgentName};
 use crate::ocf::{self, Invocation};
 use crate::outcome::{OcfExitCode, OpStatus, Outcome};

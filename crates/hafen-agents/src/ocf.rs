@@ -7,6 +7,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use crate::capture::EXIT_REASON_PREFIX;
+use crate::name::REMOTE_CALL;
 use crate::name::{AgentClass, AgentName};
 use crate::outcome::{OcfExitCode, OpStatus, Outcome};
 use crate::run::NotStarted;
@@ -30,8 +31,6 @@ pub struct Invocation {
 
 /// The folders in which agents find system tools.
 pub const TOOL_PATH: &str = "/sbin:/bin:/usr/sbin:/usr/bin:/usr/local/sbin:/usr/local/bin";
-/// The agent that calls a remote node: a mode of hafen's own executable, which needs no link.
-pub const REMOTE_CALL: &str = "remote-call";
 /// The operation's setting that is handed on under its own name.
 const CHECK_LEVEL: &str = "OCF_CHECK_LEVEL";
 /// Where agents keep their state.
@@ -39,12 +38,6 @@ pub const STATE_FOLDER: &str = "/run/resource-agents";
 
 /// The version of the OCF resource agent API that callers keep to.
 const OCF_RA_VERSION: (&str, &str) = ("1", "1");
-
-impl AgentName {
-    pub(crate) fn is_remote_call(&self) -> bool {
-        self.kind == REMOTE_CALL && self.provider.as_deref() == Some("hafen")
-    }
-}
 
 /// A command with an environment of its own, in which nothing of this process's shows.
 pub(crate) fn bare_command(executable: &Path) -> Command {

@@ -5,8 +5,9 @@ use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-use crate::family::{EXTERNAL_PREFIX, replacement};
+use crate::family::replacement;
 use crate::human::MEATWARE_DIR;
+use crate::name::EXTERNAL_PREFIX;
 use crate::name::{AgentClass, AgentName};
 use crate::outcome::{OcfExitCode, OpStatus, Outcome};
 use crate::secrets::SECRETS_FOLDER;

@@ -12,15 +12,15 @@ use hafen_sys::{Announcement, AsyncPidFd, CommandHooks, PidFd, Signal};
 use tokio::net::unix::pipe;
 use tokio::time::{Instant, timeout_at};
 
-use crate::capture::{Capture, exit_reason, last_line};
+use crate::capture::{Capture, exit_reason};
 use crate::external;
-use crate::family::FenceFamily;
 use crate::fence::{self, FenceInvocation};
 use crate::human::{BuiltIn, Waiting, built_in};
 use crate::init;
+use crate::name::FenceFamily;
 use crate::name::{AgentClass, AgentName};
 use crate::ocf::{self, Invocation};
-use crate::outcome::{OcfExitCode, OpStatus, Outcome};
+use crate::outcome::{OcfExitCode, OpStatus, Outcome, last_line};
 use crate::paths::AgentPaths;
 use crate::secrets::{self, Secrets};
 use crate::systemd;

@@ -156,7 +156,7 @@ async fn here(folder: &Path, wanted: &Wanted) -> Result<BoxStream, Failure> {
 }
 
 /// Starts the process of a session. It ends with the stream.
-fn hypervisor() -> io::Result<UnixStream> {
+pub(crate) fn hypervisor() -> io::Result<UnixStream> {
     let (ours, theirs) = std::os::unix::net::UnixStream::pair()?;
     // After an upgrade this is still the daemon's own release.
     let mut command = Command::new("/proc/self/exe");
@@ -224,7 +224,7 @@ impl Guests {
     }
 }
 
-async fn send<T: Serialize>(stream: &mut (impl AsyncWrite + Unpin), what: &T) -> io::Result<()> {
+pub(crate) async fn send<T: Serialize>(stream: &mut (impl AsyncWrite + Unpin), what: &T) -> io::Result<()> {
     let mut line = serde_json::to_vec(what)?;
     line.push(b'\n');
     stream.write_all(&line).await?;
@@ -232,7 +232,9 @@ async fn send<T: Serialize>(stream: &mut (impl AsyncWrite + Unpin), what: &T) ->
 }
 
 /// A line. It is read byte by byte: what follows belongs to the console.
-async fn receive<T: for<'a> Deserialize<'a>>(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<T> {
+pub(crate) async fn receive<T: for<'a> Deserialize<'a>>(
+    stream: &mut (impl AsyncRead + Unpin),
+) -> io::Result<T> {
     let (mut line, mut stream) = (Vec::new(), stream.take(LINE_BYTES_MAXIMUM));
     loop {
         match stream.read_u8().await? {

@@ -8,6 +8,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use hafen_agents::OcfExitCode;
+use hafen_dispatch::{LinkEvent, to_operation};
 use hafen_executor::wire;
 use hafen_protocol::client::{AttributeMode, Request};
 use hafen_protocol::message::{Execute, OperationResult};
@@ -18,7 +19,7 @@ use tokio::sync::oneshot;
 
 use self::questions::Questions;
 use crate::DaemonError;
-use crate::executor::{self, Link, LinkEvent, Order, to_operation};
+use crate::executor::{self, Link, Order};
 
 /// The session of a node that runs resources while its connection moves to another host.
 const BETWEEN_HOSTS: &str = "-";

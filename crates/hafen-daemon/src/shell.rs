@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::time::Duration;
 
+use hafen_agents::Agents;
 use hafen_bus::{Bus, BusError};
 use hafen_cib::acl::User;
-use hafen_executor::wire::{self, FenceOperation};
+use hafen_dispatch::{Dispatcher, LinkEvent};
 use hafen_node::api::{Input, Output};
 use hafen_node::{Identity, Node, Settings};
 use hafen_protocol::client::{Event, Reply, Request};
-use hafen_protocol::message::{Execute, FenceStart, HostUsage};
+use hafen_protocol::message::HostUsage;
 use hafen_protocol::{Delivery, HostId, Machine, MemberId};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
@@ -22,9 +23,9 @@ use crate::clients::{self, ClientEvent, ReplyTo};
 use crate::clock;
 use crate::config::{BusConfig, DaemonConfig};
 use crate::consoles::Consoles;
+use crate::copies::CopySearch;
 use crate::error::DaemonError;
-use crate::executor::{self, Link, LinkEvent, to_operation};
-use crate::fencing::{Fencing, Next};
+use crate::executor::{self, Link};
 use crate::guests::GuestWatch;
 use crate::log::EventLog;
 use crate::memory::{Memory, next_incarnation};
@@ -34,36 +35,33 @@ use crate::site::SiteWatch;
 use crate::storage::{self, Storage};
 use crate::usage;
 
-mod agents;
-mod fencing;
+mod dispatch;
 mod leaving;
 mod load;
-mod orders;
+mod settings;
 mod word;
 
-use orders::{executor_command, identity_and_settings};
+use settings::{executor_command, identity_and_settings};
 
 /// Outputs that are carried out before the next input gets its turn.
 const OUTPUTS_PER_TURN: usize = 512;
 /// How long an output waits when its receiver has no room.
 const BLOCKED_PAUSE: Duration = Duration::from_millis(2);
-/// How often the executor hears that this daemon lives.
-const REPORT_INTERVAL: Duration = Duration::from_secs(5);
+/// How often the host's place, its VMs and the site are checked.
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// How long the executor may take to hear that its watchdog is not needed any more.
 const RELEASE_PAUSE: Duration = Duration::from_millis(200);
-/// When an operation that the executor did not accept is offered again.
-const REFUSED_PAUSE: Duration = Duration::from_secs(1);
 
-/// Runs a host's daemon until it has left the cluster. Blocks.
-pub fn run(config: DaemonConfig) -> Result<(), DaemonError> {
+/// Runs a host's daemon until it has left the cluster. Blocks. `agents` must be those of its executor.
+pub fn run(config: DaemonConfig, agents: Agents) -> Result<(), DaemonError> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
         .map_err(DaemonError::system("start", "the event loop"))?;
-    runtime.block_on(serve(bus::complete(config)?))
+    runtime.block_on(serve(bus::complete(config)?, agents))
 }
 
-async fn serve(config: DaemonConfig) -> Result<(), DaemonError> {
+async fn serve(config: DaemonConfig, agents: Agents) -> Result<(), DaemonError> {
     for folder in [&config.run_dir, &config.store_dir] {
         hafen_sys::closed_folder(folder).map_err(DaemonError::system("create", folder))?;
     }
@@ -74,7 +72,7 @@ async fn serve(config: DaemonConfig) -> Result<(), DaemonError> {
         return Err(DaemonError::Pacemaker);
     }
     let engine = Engine::prepare(&config).await?;
-    let mut shell = Shell::start(&config, engine)?;
+    let mut shell = Shell::start(&config, engine, CopySearch::start(agents))?;
     let mut signals = signal(SignalKind::terminate()).map_err(DaemonError::system("await", "signals"))?;
     loop {
         let pause = shell.drain();
@@ -92,6 +90,7 @@ async fn serve(config: DaemonConfig) -> Result<(), DaemonError> {
                     Some(ended) = shell.storage.ended.recv() => shell.storage_ended(ended),
                     Some(event) = shell.clients.recv() => shell.client_event(event),
                     Some(usage) = shell.usage.recv() => shell.feed(Input::Usage(Box::new(usage))),
+                    Some(result) = shell.copies.results.recv() => shell.feed(Input::Copies(result)),
                     _ = signals.recv() => shell.leave(),
                     () = tokio::time::sleep_until(until) => shell.timeout(),
                 }
@@ -129,31 +128,19 @@ struct Shell {
     notify: Notify,
     storage_failures: u64,
     link: Link,
-    /// The connection to the executor; none while there is none.
-    connection: Option<u64>,
-    feed_watchdog: bool,
-    /// Nothing until the node has said whether a watchdog is wanted.
-    watchdog_timeout_ms: Option<u64>,
-    watchdog_limit_ms: Option<u64>,
-    report_due: Instant,
+    dispatcher: Dispatcher,
+    check_due: Instant,
     /// What the host uses, now and then.
     usage: mpsc::Receiver<HostUsage>,
     /// When to look how busy the host is.
     load_due: Instant,
-    /// Orders at the executor by transition key, in case it does not accept them.
-    ordered: BTreeMap<String, Execute>,
-    /// Orders that were not accepted, and when to offer them again.
-    refused: Vec<(Instant, Execute)>,
-    /// Results that the executor still keeps.
-    unacknowledged: Vec<u64>,
-    agents: agents::Agents,
-    fences: fencing::Fences,
     /// Words of humans that a host is off, by the number of their request.
     words: BTreeMap<u64, word::Word>,
     /// Requests to proceed without a host that came right after the start, with their numbers.
     deferred: Vec<(u64, word::Word)>,
     place: Watch,
     guests: GuestWatch,
+    copies: CopySearch,
     site: SiteWatch,
     /// What the node was told of this host's place.
     removed: bool,
@@ -172,7 +159,7 @@ struct Shell {
 }
 
 impl Shell {
-    fn start(config: &DaemonConfig, engine: Engine) -> Result<Self, DaemonError> {
+    fn start(config: &DaemonConfig, engine: Engine, copies: CopySearch) -> Result<Self, DaemonError> {
         let (identity, settings) = identity_and_settings(config)?;
         let member = MemberId { host: identity.host, incarnation: identity.incarnation };
         let memory = Memory::new(&config.run_dir, &identity.boot_id);
@@ -197,23 +184,16 @@ impl Shell {
             notify: Notify::new(config),
             storage_failures: 0,
             link: executor::start(config.executor_socket(), executor_command(config)?),
-            connection: None,
-            feed_watchdog: false,
-            watchdog_timeout_ms: None,
-            watchdog_limit_ms: None,
-            report_due: Instant::now(),
+            dispatcher: Dispatcher::new(config.host.clone(), clock::now()),
+            check_due: Instant::now(),
             usage: usage::watch()
                 .map_err(DaemonError::system("start", "the thread that looks at the host"))?,
             load_due: Instant::now(),
-            ordered: BTreeMap::new(),
-            refused: Vec::new(),
-            unacknowledged: Vec::new(),
-            agents: agents::Agents::default(),
-            fences: fencing::Fences::new(),
             words: BTreeMap::new(),
             deferred: Vec::new(),
             place: Watch::start(config),
             guests: GuestWatch::new(config),
+            copies,
             site: SiteWatch::new(config),
             removed: false,
             quorate: false,
@@ -242,14 +222,10 @@ impl Shell {
 
     /// When something is to be done without an input.
     fn next_deadline(&self) -> Instant {
-        let mut next = self.report_due;
-        if let Some(at_ms) = self.node.poll_timeout() {
-            let left = at_ms.saturating_sub(clock::now().monotonic_ms);
-            next = next.min(Instant::now() + Duration::from_millis(left));
-        }
-        next = next.min(self.fences.deadline()).min(self.load_due);
-        next = self.deferred_due().map_or(next, |due| next.min(due));
-        self.refused.iter().fold(next, |next, (due, _)| next.min(*due))
+        let at_ms =
+            self.node.poll_timeout().unwrap_or(u64::MAX).min(self.dispatcher.poll_timeout(&self.node));
+        let next = Instant::now() + Duration::from_millis(at_ms.saturating_sub(clock::now().monotonic_ms));
+        self.deferred_due().into_iter().fold(next.min(self.check_due).min(self.load_due), Instant::min)
     }
 
     fn timeout(&mut self) {
@@ -257,9 +233,9 @@ impl Shell {
         if self.node.poll_timeout().is_some_and(|at_ms| at_ms <= now.monotonic_ms) {
             self.node.handle_timeout(now);
         }
-        if instant >= self.report_due {
-            self.report_due = instant + REPORT_INTERVAL;
-            self.report();
+        self.dispatcher.handle_timeout(&self.node, now);
+        if instant >= self.check_due {
+            self.check_due = instant + CHECK_INTERVAL;
             self.look_at_place();
             self.guests.look(&self.node);
             self.site.look(&self.node);
@@ -272,15 +248,7 @@ impl Shell {
                 self.feed(load);
             }
         }
-        self.fences_timeout();
         self.resume_deferred(instant);
-        let (due, later) =
-            std::mem::take(&mut self.refused).into_iter().partition(|(due, _)| *due <= instant);
-        self.refused = later;
-        let due: Vec<(Instant, Execute)> = due;
-        for (_, order) in due {
-            self.execute(order);
-        }
     }
 
     /// The node hears whether this host was removed, and a loss of quorum is looked into.
@@ -298,7 +266,9 @@ impl Shell {
     /// Carries out what the node wants. How long to wait before going on, when there is more than can be done now.
     fn drain(&mut self) -> Option<Duration> {
         for _ in 0..OUTPUTS_PER_TURN {
-            let output = self.blocked.take().or_else(|| self.node.poll_output())?;
+            // An executor that hangs must not keep this host from speaking to the others, so its requests wait apart.
+            let pause = (!self.dispatch()).then_some(BLOCKED_PAUSE);
+            let Some(output) = self.blocked.take().or_else(|| self.node.poll_output()) else { return pause };
             if let Some(output) = self.carry_out(output) {
                 self.blocked = Some(output);
                 return Some(BLOCKED_PAUSE);
@@ -309,7 +279,7 @@ impl Shell {
 
     /// Carries out one output, or gives it back when its receiver has no room.
     fn carry_out(&mut self, output: Output) -> Option<Output> {
-        match output {
+        match self.dispatcher.handle_output(clock::now(), output)? {
             Output::Bus(transmission) => {
                 let sent = self.bus.as_mut().map(|bus| bus.sender.try_send(transmission));
                 // After the end of the bus the receiver says so too.
@@ -323,28 +293,6 @@ impl Shell {
                 }
                 Err(_) => return Some(Output::Storage { token, effect }),
             },
-            Output::Run(order) => {
-                if self.executor_has_room() {
-                    self.execute(order.into_inner());
-                } else {
-                    return Some(Output::Run(order));
-                }
-            }
-            Output::Cancel { resource, task, interval_ms } => {
-                self.ordered.retain(|_, order| {
-                    (&order.executor_name(), &order.task, order.interval_ms)
-                        != (&resource, &task, interval_ms)
-                });
-                if !self.ask_executor(wire::Request::CancelRecurring {
-                    resource: resource.clone(),
-                    task: task.clone(),
-                    interval_ms,
-                }) {
-                    return Some(Output::Cancel { resource, task, interval_ms });
-                }
-            }
-            Output::AcknowledgeResults { through } => self.acknowledge(through),
-            Output::Fence(start) => self.fence(*start),
             other => self.tell(other),
         }
         None
@@ -359,6 +307,7 @@ impl Shell {
                 }
             }
             Output::Reply { request, reply } => self.reply(request, *reply),
+            Output::Copies(command) => self.copies.run(&self.node, command),
             Output::Alert(call) => self.alerts.tell(*call),
             Output::Event(event) => {
                 self.notify.event(&self.node, &event);
@@ -366,11 +315,6 @@ impl Shell {
             }
             Output::ConfigurationChanged(change) => self.log.save_change(change),
             Output::SaveInput { number, cib, now } => self.log.save_input(number, cib.to_xml(), now),
-            Output::Watchdog { feed, timeout_ms, limit_ms } => {
-                self.feed_watchdog = feed;
-                (self.watchdog_timeout_ms, self.watchdog_limit_ms) = (Some(timeout_ms), Some(limit_ms));
-                self.report();
-            }
             Output::Exit { reason } => self.exit = Some(reason),
             // Carried out above.
             _ => {}

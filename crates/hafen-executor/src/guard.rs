@@ -6,7 +6,7 @@ use rustix::time::{ClockId, clock_gettime};
 
 use crate::ExecutorConfig;
 use crate::engine::Now;
-use crate::watchdog::{Done, Keeper, Left, Memory, Order, Plan, Refusal, WatchdogConfig, Wish};
+use crate::watchdog::{Done, Feeding, Keeper, Left, Memory, Order, Refusal, WatchdogConfig};
 
 /// How often it is looked whether an order has ended, in milliseconds.
 const LOOK_PAUSE_MS: u64 = 50;
@@ -14,17 +14,13 @@ const LOOK_PAUSE_MS: u64 = 50;
 const NO_WATCHDOG: &str = "this host has none: name it in the daemon's configuration (\"watchdog\")";
 
 pub(crate) struct Guard {
-    plan: Plan,
+    feeding: Feeding,
     /// Which one it is; the one that runs, where the configuration names another.
     watchdog: Option<WatchdogConfig>,
     keeper: Option<Keeper>,
     memory: Memory,
     /// What the memory holds.
     remembered: Option<Left>,
-    pub(crate) daemon_restart_timeout_ms: u64,
-    /// Until when the daemon's last report allows to feed it, by the uptime of the host in milliseconds. A lost executor's last
-    /// report counts, too.
-    fed_until_uptime_ms: Option<u64>,
     /// What was told last: why nothing may be started.
     refusal: Option<Refusal>,
     /// What failed last: told once.
@@ -33,7 +29,7 @@ pub(crate) struct Guard {
 
 impl Guard {
     /// Opens what an earlier executor of this boot left running, which feeds it once. To be called before anything that takes time.
-    pub(crate) fn start(config: &ExecutorConfig, boot_id: &str, now: Now) -> io::Result<Self> {
+    pub(crate) fn start(config: &ExecutorConfig, boot_id: &str) -> io::Result<Self> {
         let memory = Memory::beside(&config.journal, boot_id);
         let remembered = memory.recall();
         let running = remembered.as_ref().and_then(|left| left.watchdog.clone());
@@ -41,38 +37,32 @@ impl Guard {
         let left = remembered.as_ref().filter(|_| watchdog.is_some());
         let fed_until_uptime_ms = left.and_then(|left| left.fed_until_uptime_ms);
         let mut guard = Self {
-            plan: left.map_or_else(Plan::default, |left| Plan::left_running(left.wish, left.idle)),
+            feeding: Feeding::new(
+                config.daemon_restart_timeout_ms,
+                left.map(|left| (left.wish, left.idle)),
+                fed_until_uptime_ms,
+            ),
             keeper: watchdog.as_ref().map(|one| Keeper::start(one.watchdog())).transpose()?,
             watchdog,
             memory,
             remembered,
-            daemon_restart_timeout_ms: config.daemon_restart_timeout_ms,
-            fed_until_uptime_ms,
+
             refusal: None,
             trouble: None,
         };
-        guard.tend(now);
+        guard.tend();
         Ok(guard)
     }
 
     /// The daemon reports: whether the watchdog may be fed, and what is wanted of it, if the daemon knows that yet.
-    pub(crate) fn reported(&mut self, may_feed: bool, wish: Option<Wish>) {
-        let until_ms = uptime_ms().map(|now_ms| now_ms.saturating_add(self.daemon_restart_timeout_ms));
-        self.fed_until_uptime_ms = until_ms.filter(|_| may_feed);
-        if let Some(wish) = wish {
-            self.plan.want(wish);
-        }
+    pub(crate) fn reported(&mut self, allow: bool, timeout_ms: Option<u64>, limit_ms: Option<u64>) {
+        self.feeding.reported(allow, timeout_ms, limit_ms, uptime_ms());
         self.remember();
     }
 
-    /// Whether the daemon's last report allows to feed it, and is young enough.
-    fn may_feed(&self) -> bool {
-        self.fed_until_uptime_ms.zip(uptime_ms()).is_some_and(|(until_ms, now_ms)| now_ms <= until_ms)
-    }
-
-    /// See [`Plan::is_idle`].
+    /// Whether it runs only because it cannot be stopped.
     pub(crate) fn is_idle(&self) -> bool {
-        self.plan.is_idle()
+        self.feeding.plan.is_idle()
     }
 
     /// Why nothing may be started now.
@@ -83,29 +73,32 @@ impl Guard {
     /// When to tend it next.
     pub(crate) fn due_ms(&self, now: Now) -> Option<u64> {
         let is_busy = self.keeper.as_ref().is_some_and(|keeper| !keeper.is_free());
-        let due_ms = self.plan.due_ms()?.max(now.monotonic_ms.saturating_add(LOOK_PAUSE_MS));
-        Some(if is_busy { now.monotonic_ms.saturating_add(LOOK_PAUSE_MS) } else { due_ms })
+        let pause_ms = self.feeding.plan.due_ms()?.saturating_sub(uptime_ms());
+        Some(now.monotonic_ms.saturating_add(if is_busy {
+            LOOK_PAUSE_MS
+        } else {
+            pause_ms.max(LOOK_PAUSE_MS)
+        }))
     }
 
     /// Does what is due. Whether starts are refused, and why, where that has changed.
-    pub(crate) fn tend(&mut self, now: Now) -> Option<Option<Refusal>> {
-        let may_feed = self.may_feed();
+    pub(crate) fn tend(&mut self) -> Option<Option<Refusal>> {
         while let Some((order, result)) = self.keeper.as_mut().and_then(Keeper::ended) {
-            self.done(order, result, now);
+            self.done(order, result);
         }
         while self.keeper.as_ref().is_none_or(Keeper::is_free)
-            && let Some(order) = self.plan.next(now.monotonic_ms, may_feed)
+            && let Some(order) = self.feeding.next(uptime_ms())
         {
             let ended = match &mut self.keeper {
                 Some(keeper) => keeper.give(order),
                 None => Some((order, Err(io::Error::other(NO_WATCHDOG)))),
             };
             match ended {
-                Some((order, result)) => self.done(order, result, now),
+                Some((order, result)) => self.done(order, result),
                 None => break,
             }
         }
-        let refusal = self.plan.refusal(self.daemon_restart_timeout_ms);
+        let refusal = self.feeding.refusal();
         (refusal != self.refusal).then(|| {
             if let Some(Refusal { reason, .. }) = &refusal {
                 tracing::warn!("nothing is started on this host: {reason}");
@@ -115,7 +108,7 @@ impl Guard {
         })
     }
 
-    fn done(&mut self, order: Order, result: io::Result<Done>, now: Now) {
+    fn done(&mut self, order: Order, result: io::Result<Done>) {
         let time = |timeout_ms: &Option<u64>| match timeout_ms {
             Some(timeout_ms) => format!("{} s", timeout_ms.div_ceil(1000)),
             None => "a time that its driver does not tell".to_owned(),
@@ -141,17 +134,17 @@ impl Guard {
             Err(_) => {}
         }
         self.trouble = result.as_ref().err().map(ToString::to_string);
-        self.plan.done(order, result.map_err(|error| error.to_string()), now.monotonic_ms);
+        self.feeding.plan.done(order, result.map_err(|error| error.to_string()), uptime_ms());
         self.remember();
     }
 
     /// Keeps what a next executor has to know.
     fn remember(&mut self) {
-        let left = self.plan.to_remember().map(|(wish, idle)| Left {
+        let left = self.feeding.plan.to_remember().map(|(wish, idle)| Left {
             wish,
             idle,
             watchdog: self.watchdog.clone(),
-            fed_until_uptime_ms: self.fed_until_uptime_ms,
+            fed_until_uptime_ms: self.feeding.allowed_until_ms,
         });
         if left != self.remembered {
             match self.memory.remember(left.as_ref()) {
@@ -171,7 +164,7 @@ fn word(order: Order) -> &'static str {
 }
 
 /// How long the host has been up, in milliseconds: a clock that a next executor reads alike.
-fn uptime_ms() -> Option<u64> {
+fn uptime_ms() -> u64 {
     let now = clock_gettime(ClockId::Monotonic);
-    Some(u64::try_from(now.tv_sec).ok()?.saturating_mul(1000) + u64::try_from(now.tv_nsec).ok()? / 1_000_000)
+    now.tv_sec.unsigned_abs().saturating_mul(1000) + now.tv_nsec.unsigned_abs() / 1_000_000
 }

@@ -19,7 +19,7 @@ use hafen_agents::AnnounceTo;
 use hafen_sys::{Announcement, boot_id, closed_folder, lock_file, process_status};
 use rustix::fs::{FallocateFlags, FlockOperation, fallocate, flock};
 
-use crate::ledger::{JOURNAL_FORMAT, Ledger, Record};
+use crate::state::{JOURNAL_FORMAT, JournalState, Record};
 
 /// Disk space that is kept free for the journal, in bytes.
 const RESERVE_BYTES: u64 = 256 * 1024;
@@ -50,7 +50,7 @@ pub struct Journal {
 #[derive(Debug, Default)]
 pub struct Replay {
     /// The fold of its records, if it tells of this life of the host.
-    pub ledger: Ledger,
+    pub state: JournalState,
     /// Records that could not be read. A torn last line is none: it was never acted upon.
     pub records_lost: u64,
 }
@@ -92,15 +92,16 @@ pub fn replay(bytes: &[u8], boot: &str) -> Replay {
             }
             Ok(record) => {
                 dated |= matches!(record, Record::Header { .. });
-                replay.ledger.apply(&record);
+                replay.state.apply(&record);
             }
             Err(_) => replay.records_lost += 1,
         }
     }
     if !dated {
         // Nobody knows from which life of the host it is. Processes are told by their start time, the rest is not used.
-        let Ledger { runs, next_call_id, next_sequence, next_run, .. } = replay.ledger;
-        replay.ledger = Ledger { runs, next_call_id, next_sequence, next_run, ..Ledger::default() };
+        let JournalState { runs, next_call_id, next_sequence, next_run, .. } = replay.state;
+        replay.state =
+            JournalState { runs, next_call_id, next_sequence, next_run, ..JournalState::default() };
     }
     replay
 }
@@ -167,9 +168,9 @@ impl Journal {
     }
 
     /// Rewrites the journal to the shortest one with this fold. When that fails, the old one stays and goes on.
-    pub fn compact(&mut self, ledger: &Ledger) -> io::Result<()> {
+    pub fn compact(&mut self, state: &JournalState) -> io::Result<()> {
         let new = suffixed(&self.path, ".new");
-        let written = self.write_new(&new, ledger);
+        let written = self.write_new(&new, state);
         match &written {
             Ok(file) => {
                 let length = file.metadata()?.len();
@@ -187,11 +188,11 @@ impl Journal {
         written.map(drop)
     }
 
-    fn write_new(&self, new: &Path, ledger: &Ledger) -> io::Result<File> {
+    fn write_new(&self, new: &Path, state: &JournalState) -> io::Result<File> {
         let _ = fs::remove_file(new);
         let mut file = File::options().create_new(true).read(true).append(true).mode(PRIVATE).open(new)?;
         let mut bytes = Vec::new();
-        for record in ledger.to_records(&self.boot) {
+        for record in state.to_records(&self.boot) {
             serde_json::to_writer(&mut bytes, &record)?;
             bytes.push(b'\n');
         }
@@ -222,7 +223,7 @@ mod tests {
             user_data: String::new(),
         };
         let (pid, start_time_ticks) = (77, 99);
-        let mut records = Ledger::default().to_records("boot");
+        let mut records = JournalState::default().to_records("boot");
         records.push(Record::Accepted { call_id: 1, operation: operation.clone() });
         records.push(Record::Started { run: 1, call_id: 1, pid, start_time_ticks });
         records.push(Record::Accepted { call_id: 2, operation });
@@ -236,9 +237,9 @@ mod tests {
         let bytes = sample();
         let mut lengths = Vec::new();
         for cut in 0..=bytes.len() {
-            let Replay { ledger, records_lost } = replay(&bytes[..cut], "boot");
+            let Replay { state, records_lost } = replay(&bytes[..cut], "boot");
             assert_eq!(records_lost, 0);
-            lengths.push(ledger.operations.len() + ledger.runs.len());
+            lengths.push(state.operations.len() + state.runs.len());
         }
         assert!(lengths.is_sorted());
         assert_eq!(lengths.last(), Some(&3));
@@ -246,18 +247,18 @@ mod tests {
 
     #[test]
     fn another_life_of_the_host_left_nothing() {
-        let Replay { ledger, records_lost } = replay(&sample(), "later boot");
-        assert_eq!((ledger, records_lost), (Ledger::default(), 0));
+        let Replay { state, records_lost } = replay(&sample(), "later boot");
+        assert_eq!((state, records_lost), (JournalState::default(), 0));
     }
 
     #[test]
     fn without_its_date_a_journal_tells_of_processes_only() {
         let bytes = sample();
         let header = bytes.iter().position(|byte| *byte == b'\n').expect("a line");
-        let Replay { ledger, .. } = replay(&bytes[header + 1..], "boot");
-        assert!(ledger.operations.is_empty());
-        assert_eq!(ledger.runs.len(), 1);
-        assert!(ledger.next_call_id > 2, "no number is used again");
+        let Replay { state, .. } = replay(&bytes[header + 1..], "boot");
+        assert!(state.operations.is_empty());
+        assert_eq!(state.runs.len(), 1);
+        assert!(state.next_call_id > 2, "no number is used again");
     }
 
     #[test]
@@ -282,8 +283,8 @@ mod tests {
             }
             let replay = replay(&damaged, "boot");
             let now = crate::engine::Now { monotonic_ms: 0, wall_seconds: 0 };
-            let (engine, _) = crate::engine::Engine::recover(replay.ledger, 4, now);
-            assert!(engine.ledger().runs.is_empty(), "what a lost executor ran has ended");
+            let (engine, _) = crate::engine::Engine::recover(replay.state, 4, now);
+            assert!(engine.state().runs.is_empty(), "what a lost executor ran has ended");
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Shell: the small process that runs agents and outlives the daemon.
 //!
 //! [`run`] is the process, [`client`] the daemon's way to it, [`wire`] what they say. [`engine`] decides what is run when, and is
-//! pure; [`ledger`] is what must not be lost, pure as well; [`journal`] keeps it.
+//! pure; [`state`] is what must not be lost, pure as well; [`journal`] keeps it.
 //!
 //! What holds whatever is killed when:
 //! - The operations of one resource run one after another.
@@ -17,18 +17,16 @@
 pub mod client;
 mod config;
 mod connection;
-pub mod engine;
 mod excerpt;
 mod frame;
 mod guard;
 mod hung;
 pub mod journal;
-pub mod ledger;
 pub mod recovery;
 mod server;
 mod surroundings;
 pub mod watchdog;
-pub mod wire;
 
 pub use config::{ExecutorConfig, QuickCheck};
+pub use hafen_engine::{engine, state, wire};
 pub use server::{ExecutorError, run};

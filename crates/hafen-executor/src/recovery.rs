@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use hafen_sys::{Signal, group_members, kill_group};
 
-use crate::ledger::{Ledger, RunOfAgent};
+use crate::state::{JournalState, RunOfAgent};
 
 /// How long the processes may take to end after SIGTERM, before SIGKILL.
 const TERMINATE_GRACE: Duration = Duration::from_secs(2);
@@ -31,8 +31,8 @@ fn is_left(run: &RunOfAgent) -> io::Result<bool> {
 /// Ends every process group that a lost executor's agents left, and waits for that. Blocks. Returns the groups that the kernel
 /// did not end in time. Processes that went into sessions or groups of their own live on: they are what was to be started.
 /// `meanwhile` is called again and again.
-pub fn end_left_processes(ledger: &Ledger, mut meanwhile: impl FnMut()) -> io::Result<Vec<u32>> {
-    let mut left: Vec<RunOfAgent> = ledger.runs.values().copied().collect();
+pub fn end_left_processes(state: &JournalState, mut meanwhile: impl FnMut()) -> io::Result<Vec<u32>> {
+    let mut left: Vec<RunOfAgent> = state.runs.values().copied().collect();
     for (signal, patience) in [(Signal::TERM, TERMINATE_GRACE), (Signal::KILL, KILL_WAIT)] {
         left = still_left(left)?;
         for run in &left {

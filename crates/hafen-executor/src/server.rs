@@ -24,10 +24,9 @@ use crate::excerpt::end_of;
 use crate::guard::Guard;
 use crate::hung::Pulse;
 use crate::journal::Journal;
-use crate::ledger::RunOfAgent;
 use crate::recovery::end_left_processes;
+use crate::state::RunOfAgent;
 use crate::surroundings::{adopted_children, is_allowed, is_shutting_down, listen};
-use crate::watchdog::Wish;
 use crate::wire::{End, Event, FenceOperation, Operation, OperationKey, PROTOCOL_VERSION, Request};
 
 /// Why an executor cannot go on.
@@ -65,13 +64,13 @@ pub fn run(config: ExecutorConfig) -> Result<(), ExecutorError> {
     }
     let clock = Clock(Instant::now());
     // First of all: it may be about to reset the host.
-    let mut guard = Guard::start(&config, &boot_id()?, clock.now())?;
-    let meanwhile = || drop(guard.tend(clock.now()));
-    for group in end_left_processes(&replay.ledger, meanwhile)? {
+    let mut guard = Guard::start(&config, &boot_id()?)?;
+    let meanwhile = || drop(guard.tend());
+    for group in end_left_processes(&replay.state, meanwhile)? {
         error!(group, "a process group of a lost executor does not end");
     }
-    let (engine, recovered) = Engine::recover(replay.ledger, config.concurrent_runs_limit, clock.now());
-    if let Err(error) = journal.compact(engine.ledger()) {
+    let (engine, recovered) = Engine::recover(replay.state, config.concurrent_runs_limit, clock.now());
+    if let Err(error) = journal.compact(engine.state()) {
         warn!(%error, "the journal could not be rewritten");
     }
     let welcome = Event::Welcome {
@@ -225,8 +224,7 @@ impl Shell {
 
     /// Arms, feeds or disarms the watchdog.
     fn tend_watchdog(&mut self) {
-        let now = self.clock.now();
-        if let Some(refusal) = self.guard.tend(now) {
+        if let Some(refusal) = self.guard.tend() {
             self.feed(Input::StartsRefused(refusal));
             self.tell_of_starts();
         }
@@ -247,11 +245,7 @@ impl Shell {
     }
 
     fn reported(&mut self, allow: bool, timeout_ms: Option<u64>, limit_ms: Option<u64>) {
-        let wish = timeout_ms.map(|timeout_ms| match timeout_ms {
-            0 => Wish::NONE,
-            timeout_ms => Wish { timeout_ms, limit_ms: limit_ms.unwrap_or(timeout_ms) },
-        });
-        self.guard.reported(allow, wish);
+        self.guard.reported(allow, timeout_ms, limit_ms);
         // What follows may be a start.
         self.tend_watchdog();
         if limit_ms.is_some() && !self.hears_of_starts {
@@ -333,7 +327,7 @@ impl Shell {
             }
         }
         if self.journal.wants_compaction()
-            && let Err(error) = self.journal.compact(self.engine.ledger())
+            && let Err(error) = self.journal.compact(self.engine.state())
         {
             warn!(%error, "the journal could not be rewritten");
         }

@@ -1,6 +1,6 @@
 //! The watchdog: armed before anything starts, fed while the daemon allows it, and left armed by an executor that dies.
 //!
-//! A thread of its own speaks to the device, because a device, or the socket that stands for one, may hang. [`Plan`] decides, and
+//! A thread of its own speaks to the device, because a device, or the socket that stands for one, may hang. [`Feeding`] decides, and
 //! is pure; [`Keeper`] is the thread's handle; [`Watchdog`] is what it speaks to.
 
 use std::io;
@@ -11,16 +11,11 @@ use serde::{Deserialize, Serialize};
 mod device;
 mod keeper;
 mod memory;
-mod plan;
 mod socket;
 
+pub use hafen_engine::watchdog::{Done, Feeding, IDLE_TIMEOUT_MS, Order, Refusal, Wish};
 pub(crate) use keeper::Keeper;
 pub(crate) use memory::{Left, Memory};
-pub use plan::{Done, Order, Plan, Refusal};
-
-/// The timeout that is wanted of a watchdog which no one counts on any more and which cannot be stopped, in milliseconds: the
-/// longer, the more time there is for a next executor, or for the host to shut down.
-pub const IDLE_TIMEOUT_MS: u64 = 60_000;
 
 /// Which watchdog a host has.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,22 +25,6 @@ pub enum WatchdogConfig {
     Device(PathBuf),
     /// A socket of a power switch, with the host's name there (in labs).
     Socket(PathBuf, String),
-}
-
-/// How long a watchdog is to wait after it was last fed, before it resets the host.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Wish {
-    /// Best this long, in milliseconds; 0: no watchdog is wanted.
-    pub timeout_ms: u64,
-    /// No longer than this, in milliseconds: then the other hosts take this one for reset.
-    pub limit_ms: u64,
-}
-
-impl Wish {
-    /// Nobody counts on the watchdog.
-    pub const NONE: Self = Self { timeout_ms: 0, limit_ms: u64::MAX };
-    /// For one that goes on although nobody counts on it.
-    pub const IDLE: Self = Self { timeout_ms: IDLE_TIMEOUT_MS, limit_ms: u64::MAX };
 }
 
 /// What became of stopping a watchdog.

@@ -12,6 +12,7 @@ use hafen_protocol::{Delivery, HostId, Incarnation, Transmission};
 
 use crate::fence_devices::DeviceKnowledge;
 use crate::node::Checkpoint;
+pub use crate::node::copies::{CopyCommand, CopyResult};
 use crate::replica::Configuration;
 
 /// Who this member is.
@@ -105,6 +106,8 @@ pub enum Input {
     },
     /// What this host was measured to use; the others are told.
     Usage(Box<HostUsage>),
+    /// A result of the search for copies that the cluster did not start.
+    Copies(CopyResult),
     /// A client's request.
     Client {
         /// The shell's number for the request; `Output::Reply` carries it.
@@ -247,6 +250,8 @@ pub enum Output {
     },
     /// Run fence agents; answered by `Input::FenceEnded`.
     Fence(Box<FenceStart>),
+    /// Search for copies that the cluster did not start, or pause one.
+    Copies(CopyCommand),
     /// Answer a client.
     Reply {
         /// The shell's number for the request.

@@ -19,7 +19,7 @@ use hafen_protocol::{HostId, Now};
 use hafen_scheduler::{Action, ActionKind, Plan};
 
 pub use command::Command;
-pub(crate) use command::probe_of;
+pub(crate) use command::{probe_of, probe_order};
 pub use limits::Loads;
 pub use pacing::Pacing;
 pub use waiting::{Waiting, WaitingFor};

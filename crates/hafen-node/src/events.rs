@@ -358,6 +358,18 @@ pub(crate) fn runs_twice(resource: &str, hosts: &str, how: &str) -> Event {
     of_resource(resource, event("alarm", format!("{resource} RUNS TWICE: on {hosts}"), how))
 }
 
+pub(crate) fn promoted_too_often(resource: &str, hosts: &str, how: &str) -> Event {
+    of_resource(resource, event("alarm", format!("{resource} IS PROMOTED TOO OFTEN: on {hosts}"), how))
+}
+
+pub(crate) fn foreign_copy_paused(resource: &str, host: &str, outcome: &Result<(), String>) -> Event {
+    let (what, cause) = match outcome {
+        Ok(()) => ("is paused", "the cluster did not start it"),
+        Err(why) => ("could not be paused", why.as_str()),
+    };
+    of_resource(resource, event("alarm", format!("the second copy of {resource} on {host} {what}"), cause))
+}
+
 pub(crate) fn alarm_acknowledged(resource: &str, origin: &str) -> Event {
     let text = format!("the alarm that {resource} ran twice is acknowledged");
     of_resource(resource, event("acknowledged", text, origin))

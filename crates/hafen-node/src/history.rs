@@ -117,7 +117,14 @@ pub fn record_result(
     }
     // A recurring operation keeps its number through all of its results.
     let call_id = known.map_or(call_id, |(_, _, known)| known);
-    write_record(history, record_of(result, uname, call_id), failed);
+    let mut record = record_of(result, uname, call_id);
+    // Those results are ordered by their times, and the clock may have been set back.
+    let earlier =
+        history.operations.values().filter(|one| one.call_id == call_id).map(|one| one.last_rc_change);
+    if let Some(latest) = earlier.max().filter(|latest| *latest > record.last_rc_change) {
+        record.last_rc_change = latest + 1;
+    }
+    write_record(history, record, failed);
     if order.task == "stop" {
         forget_watches(history);
     }

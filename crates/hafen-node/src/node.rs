@@ -12,6 +12,7 @@ mod alerts;
 mod attributes;
 mod change_queue;
 mod changes;
+pub(crate) mod copies;
 mod delivered;
 mod disk;
 mod early_fencing;
@@ -103,6 +104,8 @@ pub struct Node {
     load: load::Load,
     /// Whether anything may be started here.
     starts: starts::Starts,
+    /// The search for copies that the cluster did not start.
+    copies: copies::Copies,
     /// Who of the view was heard of late.
     pulse: pulse::Pulse,
     /// Daemons of other hosts that speak another version of the messages, until they greet in this one.
@@ -177,6 +180,7 @@ impl Node {
             greeting_wait: greeting::GreetingWait::default(),
             load: load::Load::default(),
             starts: starts::Starts::default(),
+            copies: copies::Copies::default(),
             pulse: pulse::Pulse::default(),
             foreigners: BTreeMap::new(),
             greet_by: None,
@@ -264,6 +268,7 @@ impl Node {
         self.step_local();
         self.step_starts();
         self.step_load();
+        self.step_copies();
         self.step_plan();
         self.step_dampings();
         self.step_pulse();
@@ -300,6 +305,7 @@ impl Machine for Node {
             Input::Load { load_hundredths, cores } => self.load_measured(load_hundredths, cores),
             Input::Usage(usage) => self.load.measured_usage(*usage),
             Input::Starts { refused } => self.starts_told(refused),
+            Input::Copies(result) => self.copy_result(result),
             Input::Removed(removed) => self.local.set_removed(removed),
             Input::FenceDevicesChecked { failures } => self.learned.failures = failures,
             Input::Client { request, body } => self.client_asks(request, body),
@@ -327,6 +333,7 @@ impl Machine for Node {
             self.greeting_wait_timeout(),
             self.damping_timeout(),
             self.pulse_timeout(),
+            self.copies_timeout(),
         ];
         let due = own.into_iter().chain(waits).flatten().min()?;
         // What could not be sent stays due.

@@ -3,6 +3,7 @@
 mod alarms;
 mod arrivals;
 mod configuration;
+pub(crate) mod copies;
 mod fence_records;
 mod handovers;
 mod merging;
@@ -184,6 +185,29 @@ fn only_by_watchdog(start: &FenceStart) -> bool {
 }
 
 impl Replica {
+    /// Everything that must be equal on all members. A new field does not compile until it is listed here.
+    #[cfg(feature = "mistakes")]
+    pub fn comparable(&self) -> impl std::hash::Hash {
+        let Replica {
+            configuration: _,
+            follow: _,
+            lineage,
+            configured,
+            hosts,
+            fencings,
+            fence_history,
+            seasoned,
+            alarms,
+            closed,
+            possible_doubles,
+            untold,
+            ring,
+            in_ring,
+        } = self;
+        let membership = (configured, hosts, seasoned, closed, ring, in_ring);
+        (self.digest(), lineage, membership, fencings, fence_history, alarms, possible_doubles, untold)
+    }
+
     /// The state of a daemon that starts: what its disk held, and no host seen.
     pub fn new(cib: Cib, lineage: Lineage, hosts: &BTreeMap<HostId, String>) -> Replica {
         let records = hosts.iter().map(|(&host, uname)| (host, HostRecord::new(uname, HostState::Unseen)));

@@ -13,6 +13,7 @@ pub mod deadline;
 pub mod description;
 pub mod fence_lab;
 pub mod hypervisor;
+mod identify;
 mod json_lines;
 mod libvirt;
 pub mod operation;

@@ -1,17 +1,21 @@
 //! Questions to a host's hypervisor. Its daemon starts a process for each session, which answers each line of JSON with one:
 //! `Result<ANSWER, String>`. When the session ends, that process removes the files that it was not told to keep.
 
+mod identify;
+
+use std::collections::BTreeSet;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
 use hafen_client::Client;
 use hafen_protocol::client::ConsoleKind;
-use hafen_vm::{Guest, Hypervisor, Identities, Need};
+use hafen_vm::{Guest, Hypervisor, Identities, Need, WatchedVm};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::{Failure, Inquiry};
+pub use identify::identify_elsewhere;
 
 /// No question and no answer is longer.
 pub const LINE_BYTES_MAXIMUM: u64 = 64 << 20;
@@ -59,6 +63,14 @@ pub enum Question {
     Host(Inquiry),
     /// Connect to a resource's console. After the answer, the session carries its bytes.
     Console(String, ConsoleKind),
+    /// The domains of these resources and files: `Vec<Option<DomainId>>`.
+    Identify(Vec<(String, String)>),
+    /// Set the VMs that this session's listings are matched against.
+    Watch(Vec<WatchedVm>),
+    /// The domains on the host, without the state of these resources: `Listing`.
+    List(BTreeSet<String>),
+    /// Pause this instance of a resource's VM, which the cluster did not start.
+    Pause(String, u64),
 }
 
 impl Question {

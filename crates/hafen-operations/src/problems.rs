@@ -199,8 +199,7 @@ pub fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String) -> Vec<Proble
         .alarms
         .iter()
         .map(|alarm| {
-            let (resource, hosts) = (alarm.resource.clone(), alarm.hosts_in_words());
-            let cause = format!("{resource} ran on {hosts} at the same time");
+            let (resource, cause) = (alarm.resource.clone(), alarm.summary());
             Problem {
                 act: Some(Act::Acknowledge { resource: resource.clone() }),
                 fix: format!("Check its disks, then `hafen alarm ack {resource}`"),

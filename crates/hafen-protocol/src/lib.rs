@@ -11,7 +11,7 @@ pub mod frame;
 pub mod handover;
 pub mod machine;
 pub mod message;
-mod ownership;
+pub mod ownership;
 pub mod quorum;
 mod reassembly;
 pub mod remote;

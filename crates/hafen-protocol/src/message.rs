@@ -469,6 +469,9 @@ pub struct OperationResult {
     pub queue_time_ms: u64,
     /// Which parameters force a restart, for agents that can reload.
     pub restart_parameters: Option<Vec<String>>,
+    /// The UUID of the VM, if the agent has reported it with [`crate::ownership::IDENTITY_LINE`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub identity: Option<String>,
     /// The executor's number for this result, unique in one boot of the host: a result seen twice counts once.
     pub sequence: u64,
 }

@@ -5,6 +5,9 @@ use hafen_ownership::{Act, Operation};
 use crate::handover::Step;
 use crate::message::Execute;
 
+/// Begins the line of standard output in which a probe or start reports its VM's UUID, in lower case without dashes.
+pub const IDENTITY_LINE: &str = "hafen-vm-uuid: ";
+
 impl Operation for Execute {
     fn resource(&self) -> &str {
         &self.resource

@@ -28,8 +28,6 @@ pub const RC_NOT_RUNNING: i32 = 7;
 pub const RC_PROMOTED: i32 = 8;
 /// Pacemaker's op-status: the agent ended by itself.
 pub const STATUS_DONE: i32 = 0;
-/// Pacemaker's op-status: called off before it began.
-pub const STATUS_CANCELLED: i32 = 1;
 /// Pacemaker's op-status: killed after its time-out.
 pub const STATUS_TIMEOUT: i32 = 2;
 /// Pacemaker's op-status: could not be run to its end.
@@ -56,6 +54,10 @@ pub struct Conduct {
     pub monitor_hangs: u64,
     /// A monitor tells the opposite of the truth.
     pub monitor_lies: u64,
+    /// A probe ends with an error.
+    pub probe_fails: u64,
+    /// A promote or demote ends with an error; half of the times the role has changed nevertheless.
+    pub role_change_fails: u64,
     /// A migration ends with an error; half of the times the resource has moved nevertheless.
     pub migrate_fails: u64,
     /// A migration never ends.
@@ -122,6 +124,8 @@ impl Agents {
         let (hangs, failing, lying) = match order.task.as_str() {
             "start" => (conduct.start_hangs, conduct.start_fails, conduct.start_lies),
             "stop" => (conduct.stop_hangs, conduct.stop_fails, conduct.stop_lies),
+            "monitor" if order.interval_ms == 0 && conduct.probe_fails > 0 => (0, conduct.probe_fails, 0),
+            "promote" | "demote" => (0, conduct.role_change_fails, 0),
             "monitor" => (conduct.monitor_hangs, conduct.monitor_fails, conduct.monitor_lies),
             "migrate_to" => (conduct.migrate_hangs, conduct.migrate_fails, 0),
             _ => (0, 0, 0),

@@ -1,6 +1,7 @@
 //! The clusters that are simulated: their CIBs, drawn from the seed.
 
 pub mod fencing;
+mod promotable;
 pub mod remote;
 
 use std::collections::BTreeSet;
@@ -21,8 +22,8 @@ pub struct Configuration {
     pub xml: String,
     /// Whether fencing is enabled: only then `at_most_one_active` is claimed.
     pub fencing: bool,
-    /// Whether `no-quorum-policy` is to stop.
-    pub stops: bool,
+    /// Its `no-quorum-policy`.
+    pub policy: &'static str,
     /// How hosts are fenced.
     pub how: Fencing,
     /// Resources that must never be active on two hosts.
@@ -98,8 +99,9 @@ pub fn draw(hosts: u32, at_most: u32, how: Fencing, dice: &mut Dice) -> Configur
     let (properties, stickiness) = draw_properties(how, dice);
     let xml = assemble(hosts, &properties, &writer, stickiness);
     let fencing = how != Fencing::None;
-    let stops = properties.contains(&("no-quorum-policy", "stop".to_owned()));
-    Configuration { xml, fencing, stops, how, exclusive: writer.exclusive, movable: writer.movable }
+    let policy =
+        if properties.contains(&("no-quorum-policy", "stop".to_owned())) { "stop" } else { "freeze" };
+    Configuration { xml, fencing, policy, how, exclusive: writer.exclusive, movable: writer.movable }
 }
 
 /// Two hosts without resources, each fenced by a device that the other one may use. The one that shoots host 1 waits,
@@ -120,7 +122,7 @@ pub fn double_shoot(delay_ms: Option<u64>) -> Configuration {
     Configuration {
         xml,
         fencing: true,
-        stops: true,
+        policy: "stop",
         how: Fencing::Switch,
         exclusive: writer.exclusive,
         movable: writer.movable,

@@ -2,8 +2,7 @@
 //! host. They take their time, serve requests side by side, may fail, hang or answer late, and tell the truth: "done" means
 //! that it was done after the request had begun. A board has its host's power: where that is cut, it answers nothing.
 
-use hafen_node::fence_devices::WATCHDOG_AGENT;
-use hafen_protocol::message::FenceDevice;
+use std::collections::BTreeMap;
 
 use crate::dice::{Bounds, Dice, bounds};
 
@@ -11,6 +10,14 @@ use crate::dice::{Bounds, Dice, bounds};
 pub const TAKES_MS: Bounds = bounds(200, 4_000);
 /// How much later a late answer comes, in milliseconds.
 pub const LATE_BY_MS: Bounds = bounds(15_000, 100_000);
+
+/// Reading a device is so many times quicker than switching it.
+const READS_PER_SWITCH: u64 = 8;
+
+/// The metadata of all simulated fence agents.
+pub const METADATA: &str = r#"<resource-agent name="fence_simulated"><parameters><parameter name="plug"><content type="string"/>
+</parameter></parameters><actions><action name="on"/><action name="off"/><action name="reboot"/><action name="status"/>
+<action name="list"/><action name="monitor"/></actions></resource-agent>"#;
 
 /// The agent of a switch that cuts all of a host's supplies at once.
 pub const SWITCH: &str = "fence_simulated";
@@ -28,21 +35,18 @@ pub enum Reach {
     Supply(u8),
     /// The host, from within.
     Board,
-    /// Nothing: the host ends by its own watchdog, and all that is done is to wait.
-    Watchdog,
 }
 
 impl Reach {
     /// What a configured device has its hands on; nothing where no such device is known.
-    pub fn of(device: &FenceDevice) -> Option<Reach> {
-        match device.agent.as_str() {
+    pub fn of(agent: &str, parameters: &BTreeMap<String, String>) -> Option<Reach> {
+        match agent {
             SWITCH => Some(Reach::Supplies),
             OUTLET => {
-                let second = device.parameters.get("supply").is_some_and(|supply| supply == "b");
+                let second = parameters.get("supply").is_some_and(|supply| supply == "b");
                 Some(Reach::Supply(u8::from(second)))
             }
             BOARD => Some(Reach::Board),
-            WATCHDOG_AGENT => Some(Reach::Watchdog),
             _ => None,
         }
     }
@@ -83,14 +87,11 @@ pub struct Devices {
 
 impl Devices {
     /// Draws what becomes of a request that whoever asks waits for so long, in milliseconds.
-    pub fn draw(&self, reach: Reach, limit_ms: u64, dice: &mut Dice) -> Course {
-        if reach == Reach::Watchdog {
-            return Course { holds_after_ms: None, answer_after_ms: limit_ms, done: true };
-        }
+    pub fn draw(&self, reach: Reach, switches: bool, limit_ms: u64, dice: &mut Dice) -> Course {
         let drawn_ms = dice.within(TAKES_MS);
         let late_ms = dice.within(LATE_BY_MS);
         let half = dice.chance(500);
-        let takes_ms = self.takes_ms.unwrap_or(drawn_ms);
+        let takes_ms = if switches { self.takes_ms.unwrap_or(drawn_ms) } else { drawn_ms / READS_PER_SWITCH };
         let mut course =
             Course { holds_after_ms: Some(takes_ms), answer_after_ms: takes_ms + 50, done: true };
         let conduct = self.conduct;

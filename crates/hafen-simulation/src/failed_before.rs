@@ -1,19 +1,50 @@
-//! Seeds that failed once. They are played again with every change: see the file `failed-seeds`.
+//! Runs that failed once. They are played again with every change: see the file `failed-seeds`.
+//!
+//! A change of the node changes how a whole seed goes, and it may then miss its bug. A shrunk run has only the few faults that
+//! matter, and is short enough to be played with many different timings.
 
+use crate::cut::Cut;
 use crate::seed::Seed;
 
 /// The file, in its own words.
 const FAILED: &str = include_str!("../failed-seeds");
+/// With so many timings a shrunk run is played.
+const TIMINGS: u64 = 16;
 
-/// The seeds, and what broke.
-pub fn failed_before() -> impl Iterator<Item = (Seed, &'static str)> {
+/// A line of the file.
+#[derive(Debug)]
+pub struct Failed {
+    /// The seed.
+    pub seed: Seed,
+    /// Its shrunk run, if one was recorded.
+    pub cut: Option<Cut>,
+    /// What broke.
+    pub words: &'static str,
+}
+
+impl Failed {
+    /// The runs to play: the whole seed, or its shrunk run with the recorded timing and with others.
+    pub fn runs(&self) -> Vec<(Seed, Cut)> {
+        let Some(cut) = &self.cut else { return vec![(self.seed, Cut::default())] };
+        (0..TIMINGS).map(|more| (self.seed, Cut { chance: cut.chance + more, ..cut.clone() })).collect()
+    }
+}
+
+/// The lines of the file.
+pub fn failed_before() -> impl Iterator<Item = Failed> {
     let lines = FAILED.lines().filter(|line| !line.starts_with('#') && !line.trim().is_empty());
     lines.map(|line| {
-        let (seed, words) = line.split_once(' ').unwrap_or((line, ""));
-        let seed =
-            seed.parse().unwrap_or_else(|_| panic!("failed-seeds: '{line}' does not begin with a seed"));
-        (seed, words)
+        parse(line).unwrap_or_else(|| panic!("failed-seeds: '{line}' is not SEED [--cut CUT] TEXT"))
     })
+}
+
+fn parse(line: &'static str) -> Option<Failed> {
+    let (seed, words) = line.split_once(' ')?;
+    let Some(rest) = words.strip_prefix("--cut ") else {
+        return Some(Failed { seed: seed.parse().ok()?, cut: None, words });
+    };
+    let (cut, words) = rest.split_once(' ')?;
+    Some(Failed { seed: seed.parse().ok()?, cut: Some(cut.parse().ok()?), words })
 }
 
 #[cfg(test)]
@@ -24,9 +55,9 @@ mod tests {
 
     #[test]
     fn each_seed_is_named_once_with_what_broke() {
-        let seeds: BTreeSet<Seed> = failed_before().map(|(seed, _)| seed).collect();
+        let seeds: BTreeSet<Seed> = failed_before().map(|one| one.seed).collect();
         assert!(seeds.contains(&628.into()));
         assert_eq!(seeds.len(), failed_before().count(), "a seed is named twice");
-        assert!(failed_before().all(|(_, words)| words.contains(": ")), "a seed does not say what broke");
+        assert!(failed_before().all(|one| one.words.contains(": ")), "a seed does not say what broke");
     }
 }

@@ -71,6 +71,12 @@ pub enum FaultKind {
     HangingDevice,
     /// The fence device answers late.
     LateDevice,
+    /// Probes, promotes and demotes fail.
+    FailingProbes,
+    /// An administrator refreshes or cleans up a few resources.
+    Refresh,
+    /// A host's wall clock is set forward or back, by up to an hour.
+    ClockStep,
 }
 
 /// Whom or what a fault waits for, so that it strikes where it hurts.
@@ -297,6 +303,43 @@ pub fn draw_maintenance(from_ms: u64, to_ms: u64, dice: &mut Dice) -> Option<Fau
         lasts_ms: dice.within(bounds(15_000, 240_000)),
         roll: dice.number(),
     })
+}
+
+/// The faults that come from administration, with their weights, and how long each lasts in milliseconds.
+const ADMINISTRATION: &[((FaultKind, Bounds), u64)] = &[
+    ((FaultKind::Refresh, bounds(1, 1)), 10),
+    ((FaultKind::FailingProbes, bounds(10_000, 90_000)), 3),
+    ((FaultKind::Maintenance, bounds(15_000, 90_000)), 3),
+    ((FaultKind::ClockStep, bounds(1, 1)), 2),
+];
+
+/// Draws cleanups, maintenance windows, failing probes and clock steps. Half of them follow the previous one closely, and a third
+/// of the refreshes meet a daemon's restart.
+pub fn draw_administration(from_ms: u64, to_ms: u64, dice: &mut Dice) -> Vec<Fault> {
+    let (mut faults, mut at_ms) = (Vec::new(), from_ms);
+    for _ in 0..dice.within(FAULTS) {
+        let Some((kind, lasting)) = dice.pick_weighted(ADMINISTRATION) else { continue };
+        let soon = bounds(at_ms, (at_ms + 5_000).min(to_ms));
+        at_ms = if dice.chance(500) { dice.within(soon) } else { dice.within(bounds(from_ms, to_ms)) };
+        faults.push(Fault {
+            at_ms,
+            kind,
+            aim: Aim::Anyone,
+            lasts_ms: dice.within(lasting),
+            roll: dice.number(),
+        });
+        if kind == FaultKind::Refresh && dice.chance(330) {
+            let lasts_ms = dice.within(bounds(500, 15_000));
+            faults.push(Fault {
+                at_ms,
+                kind: FaultKind::DaemonKilled,
+                aim: Aim::BusyHost,
+                lasts_ms,
+                roll: dice.number(),
+            });
+        }
+    }
+    faults
 }
 
 impl fmt::Display for Fault {

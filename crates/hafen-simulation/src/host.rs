@@ -5,16 +5,16 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use hafen_dispatch::{Dispatcher, LinkEvent, Session};
 use hafen_node::api::StorageEffect;
 use hafen_node::node::Checkpoint;
 use hafen_node::testing::disk::SimulatedDisk;
 use hafen_node::{Input, Node};
-use hafen_protocol::{Delivery, HostId, Incarnation, MemberId, View};
+use hafen_protocol::{Delivery, HostId, Incarnation, MemberId, Now, View};
 
 use crate::agents::Conduct;
 use crate::executor::Executor;
 use crate::invariants::same_order_same_state::Delivered;
-use crate::watchdog::Watchdog;
 
 /// How a disk is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,10 +41,12 @@ pub struct Daemon {
     pub wake_us: Option<u64>,
     /// Storage effects that wait for the disk, with their tokens; the first one is under way.
     pub effects: VecDeque<(u64, StorageEffect)>,
-    /// Whether it is connected to its executor.
-    pub connected: bool,
-    /// Whether its node has decided about the watchdog. Until then the executor gets no report.
-    pub reports: bool,
+    /// Its decisions about the executor.
+    pub dispatcher: Dispatcher,
+    /// Its connection to the executor, with that connection's number.
+    pub session: Option<(u64, Session)>,
+    /// What has come over that connection, and was not handled yet.
+    pub inbox: VecDeque<LinkEvent>,
     /// Whether it is a part of the group of the bus.
     pub attached: bool,
     /// The last view that it was given.
@@ -87,15 +89,16 @@ impl Daemon {
     }
 
     /// A daemon that has just been started.
-    pub fn new(node: Node, incarnation: Incarnation, now_us: u64) -> Daemon {
+    pub fn new(node: Node, incarnation: Incarnation, uname: String, (now, now_us): (Now, u64)) -> Daemon {
         Daemon {
             node,
             incarnation,
             started_us: now_us,
             wake_us: None,
             effects: VecDeque::new(),
-            connected: false,
-            reports: false,
+            dispatcher: Dispatcher::new(uname, now),
+            session: None,
+            inbox: VecDeque::new(),
             attached: false,
             view: None,
             held_back: None,
@@ -131,12 +134,14 @@ pub struct Host {
     pub without_quorum_us: Option<u64>,
     /// When something last kept it, or may have, from doing what it should, in simulated microseconds.
     pub disturbed_us: u64,
+    /// When its daemon last entered a view with a host that was not in its previous one, in simulated microseconds.
+    pub joined_us: u64,
     /// A stop has failed on it since it booted.
     pub stop_failed: bool,
     /// It is to leave for good.
     pub leaves_for_good: bool,
-    /// Its watchdog.
-    pub watchdog: Watchdog,
+    /// When its watchdog resets it unless it is fed, in simulated microseconds. Nothing: it is not armed.
+    pub reset_at_us: Option<u64>,
     /// Its power supplies.
     pub supplies: BTreeSet<u8>,
     /// Those that a switch has switched off.
@@ -164,7 +169,7 @@ pub struct Host {
     /// How its agents behave.
     pub conduct: Conduct,
     /// How far its clock is ahead, in milliseconds.
-    pub ahead_ms: u64,
+    pub ahead_ms: i64,
 }
 
 impl Host {
@@ -180,9 +185,10 @@ impl Host {
             may_fence: false,
             without_quorum_us: None,
             disturbed_us: 0,
+            joined_us: 0,
             stop_failed: false,
             leaves_for_good: false,
-            watchdog: Watchdog::default(),
+            reset_at_us: None,
             supplies: BTreeSet::from([0, 1]),
             supplies_off: BTreeSet::new(),
             cut: false,
@@ -196,7 +202,7 @@ impl Host {
             daemon: None,
             incarnations: 0,
             conduct: Conduct::default(),
-            ahead_ms,
+            ahead_ms: ahead_ms.cast_signed(),
         }
     }
 

@@ -31,6 +31,8 @@ const STORM_HOSTS: Bounds = bounds(2, 5);
 const STORM_MS: Bounds = bounds(4 * 60_000, 15 * 60_000);
 /// How often a client changes something in a storm, in milliseconds.
 const STORM_CLIENT_EVERY_MS: Bounds = bounds(1_000, 20_000);
+/// `daemon-restart-timeout`, in milliseconds.
+pub const DAEMON_RESTART_TIMEOUT_MS: u64 = 20_000;
 /// How long a host needs from power to its daemon, in milliseconds.
 pub const BOOT_MS: Bounds = bounds(8_000, 45_000);
 /// How long an operator lets a host lie that was fenced with `off`, in milliseconds.
@@ -86,9 +88,9 @@ impl Options {
         let mut dice = Dice::new(seed, "options");
         let hosts = u32::try_from(dice.within(if storm { STORM_HOSTS } else { HOSTS })).unwrap_or(3);
         let nodes = configuration::remote::nodes_of(name.kind);
-        let fencing = dice.chance(880) || !nodes.is_empty();
+        let fencing = dice.chance(880) || !nodes.is_empty() || name.kind == Kind::Promotable;
         let overrides = dice.chance(100);
-        let daemon_restart_timeout_ms = 20_000;
+        let daemon_restart_timeout_ms = DAEMON_RESTART_TIMEOUT_MS;
         let startup_wait_ms = dice.within(bounds(10, 40)) * 1_000;
         let quorum = draw_quorum(hosts, &mut Dice::new(seed, "quorum"));
         let how = match Fencing::draw(fencing, &mut Dice::new(seed, "fencing")) {
@@ -110,6 +112,9 @@ impl Options {
         if name.kind == Kind::Bundle {
             configuration.use_bundles(&mut Dice::new(seed, "bundles"));
         }
+        if name.kind == Kind::Promotable {
+            configuration.use_promotable_clone(hosts, &mut Dice::new(seed, "promotable clone"));
+        }
         let exposed =
             Exposed { fencing, device: fencing && how != Fencing::Watchdogs, quorum_device: quorum.device };
         let until_ms =
@@ -118,6 +123,13 @@ impl Options {
         let kinds = if storm { kinds.few(&mut dice) } else { kinds };
         let mut faults = fault::draw(CALM_START_MS, until_ms, &kinds, &mut Dice::new(seed, "faults"));
         faults.extend(fault::draw_maintenance(CALM_START_MS, until_ms, &mut Dice::new(seed, "maintenance")));
+        if name.kind == Kind::Promotable {
+            faults.extend(fault::draw_administration(
+                CALM_START_MS,
+                until_ms,
+                &mut Dice::new(seed, "administration"),
+            ));
+        }
         faults.sort_by_key(|fault| fault.at_ms);
         Options {
             seed: name,

@@ -64,7 +64,7 @@ pub fn play(options: Options, mutant: Option<Mutant>, keep_all: bool, until_ms: 
 /// Plays seeds on `threads` threads. Ends early once `enough` runs have failed. After each run `progress` is told how many
 /// there were.
 pub fn run_these(
-    seeds: &[Seed],
+    seeds: &[(Seed, Cut)],
     threads: usize,
     mutant: Option<Mutant>,
     enough: usize,
@@ -77,8 +77,11 @@ pub fn run_these(
         for _ in 0..threads.max(1) {
             scope.spawn(|| {
                 while !stop.load(Ordering::Relaxed) {
-                    let Some(&seed) = seeds.get(next.fetch_add(1, Ordering::Relaxed)) else { break };
-                    let report = run_seed(seed, mutant, false);
+                    let Some((seed, cut)) = seeds.get(next.fetch_add(1, Ordering::Relaxed)) else { break };
+                    let report = Report {
+                        cut: cut.clone(),
+                        ..play(cut.apply(Options::draw(*seed)), mutant, false, None)
+                    };
                     let mut summary = summary.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
                     summary.add(report, |runs, report| progress(runs, report));
                     if summary.failures.len() >= enough {
@@ -191,7 +194,7 @@ pub fn describe(report: &Report, mutant: Option<Mutant>, tail_lines: usize) -> S
     if let Some(violation) = &report.violation {
         text.push_str(&format!("seed {}: {violation}\n", report.seed));
     }
-    text.push_str(&format!("play it again: {}\n", replay_command(report.seed, mutant)));
+    text.push_str(&format!("play it again: {}\n", replay_cut_command(report.seed, mutant, &report.cut)));
     text
 }
 

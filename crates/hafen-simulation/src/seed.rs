@@ -1,4 +1,4 @@
-//! The name of a run: `628`, `storm-628`, `migration-628`, `remote-628` or `bundle-628`.
+//! The name of a run: `628`, `storm-628`, `migration-628`, `remote-628`, `bundle-628` or `promotable-628`.
 
 use std::fmt;
 use std::str::FromStr;
@@ -16,6 +16,8 @@ pub enum Kind {
     Remote,
     /// A storm in a cluster with a remote node and two bundles, one of them promotable.
     Bundle,
+    /// A storm with a promotable clone, any `no-quorum-policy`, cleanups, maintenance, failing probes and clock steps.
+    Promotable,
 }
 
 impl Kind {
@@ -26,6 +28,7 @@ impl Kind {
             Kind::Migration => "migration-",
             Kind::Remote => "remote-",
             Kind::Bundle => "bundle-",
+            Kind::Promotable => "promotable-",
         }
     }
 }
@@ -67,12 +70,12 @@ impl FromStr for Seed {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Seed, String> {
-        let named = [Kind::Storm, Kind::Migration, Kind::Remote, Kind::Bundle]
+        let named = [Kind::Storm, Kind::Migration, Kind::Remote, Kind::Bundle, Kind::Promotable]
             .into_iter()
             .find_map(|kind| Some((kind, text.strip_prefix(kind.prefix())?)));
         let (kind, number) = named.unwrap_or((Kind::Plain, text));
         let number = number.parse().map_err(|_| {
-            format!("'{text}' is no seed, such as 628, storm-628, migration-628, remote-628 or bundle-628")
+            format!("'{text}' is no seed, such as 628, storm-628, migration-628, remote-628, bundle-628 or promotable-628")
         })?;
         Ok(Seed { kind, number })
     }

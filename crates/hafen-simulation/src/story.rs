@@ -116,7 +116,7 @@ pub fn cluster(options: &Options) -> String {
         Fencing::Boards => "fencing by a board in each host",
         Fencing::Watchdogs => "fencing by the hosts' watchdogs",
     };
-    let policy = if options.configuration.stops { "stop" } else { "freeze" };
+    let policy = options.configuration.policy;
     let resources: Vec<&str> = options.configuration.exclusive.iter().map(String::as_str).collect();
     let resources = if resources.is_empty() { "none".to_owned() } else { resources.join(", ") };
     format!("{} hosts, {quorum}, {fencing}, no-quorum-policy={policy}; resources: {resources}", options.hosts)
@@ -128,6 +128,8 @@ pub fn fault(fault: &Fault, victim: HostId) -> Option<String> {
     let text = match fault.kind {
         FaultKind::DaemonKilled | FaultKind::DaemonBlinks => format!("the daemon of {host} is killed"),
         FaultKind::ExecutorKilled => format!("the executor of {host} is killed"),
+        FaultKind::FailingProbes => "probes, promotes and demotes begin to fail".to_owned(),
+        FaultKind::Refresh | FaultKind::ClockStep => return None,
         FaultKind::DaemonAndExecutorKilled => format!("daemon and executor of {host} are killed"),
         FaultKind::DaemonLeaves => format!("{host} is told to leave the cluster"),
         FaultKind::Maintenance => format!("the cluster is in maintenance mode, and {host} is stopped in it,"),

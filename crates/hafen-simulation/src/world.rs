@@ -4,9 +4,12 @@ mod aims;
 mod checks;
 mod clients;
 mod daemon;
+mod devices;
 mod disk;
+mod executor;
 mod faults;
 mod fencing;
+mod foreign;
 mod handover;
 mod hang;
 mod happening;
@@ -29,7 +32,7 @@ use hafen_cib::Cib;
 use hafen_node::Input;
 use hafen_protocol::sequencer::{Output as NetworkOutput, Sequencer};
 use hafen_protocol::view::ViewId;
-use hafen_protocol::{HostId, Now};
+use hafen_protocol::{HostId, MemberId, Now};
 
 use self::happening::Happening;
 use crate::agents::Agents;
@@ -38,7 +41,6 @@ use crate::configuration::uname;
 use crate::device::Devices;
 use crate::dice::{Dice, bounds};
 use crate::fault::Fault;
-use crate::fencer::Fencer;
 use crate::host::Host;
 use crate::invariants::no_fencing_storm::Causes;
 use crate::invariants::same_order_same_state::Observed;
@@ -78,8 +80,8 @@ pub struct World {
     decision: u64,
     agents: Agents,
     devices: Devices,
-    fencings: BTreeMap<u64, Fencer>,
-    fencing_number: u64,
+    /// The fencings whose nodes have no result yet, by who carries them out and by their ids.
+    fencings: BTreeMap<(MemberId, String), fencing::InFlight>,
     /// Hosts that lost their power by a fence device, and when, in simulated milliseconds.
     shot: Vec<(HostId, u64)>,
     clients: Clients,
@@ -123,6 +125,8 @@ pub struct World {
 pub struct Report {
     /// The seed.
     pub seed: Seed,
+    /// The part of it that was played.
+    pub cut: crate::cut::Cut,
     /// What did not hold, if anything.
     pub violation: Option<Violation>,
     /// What was reached.
@@ -180,7 +184,6 @@ impl World {
                 ..Devices::default()
             },
             fencings: BTreeMap::new(),
-            fencing_number: 0,
             shot: Vec::new(),
             clients: Clients::new(Dice::new(seed, "clients"), options.overrides, options.seed.is_storm()),
             armed: BTreeSet::new(),
@@ -277,10 +280,12 @@ impl World {
             Happening::OperationEnds(host, boot, serial) => self.operation_ends(host, boot, serial),
             Happening::ResultArrives(to, result) => self.feed(to, Input::OperationEnded(result)),
             Happening::JobEnds(host, resource, serial) => self.job_ends(host, &resource, serial),
-            Happening::Recurs(host, boot, generation) => self.recurs(host, boot, generation),
-            Happening::FencingBegins(number) => self.fencing_begins(number),
+            Happening::ExecutorWakes(host, boot) => self.executor_wakes(host, boot),
+            Happening::CopyCheckReads(from, command) => self.copy_check_reads(from, command),
+            Happening::CopyCheckEnds(to, result) => self.copy_check_ends(to, result),
+            Happening::LinkEvents(to) => self.link_events(to),
             Happening::DeviceHolds(request) => self.device_holds(&request),
-            Happening::DeviceAnswers(request) => self.device_answers(request),
+            Happening::DeviceAnswers(request) => self.device_answers(&request),
             Happening::PowerOn(host) => self.restore_power(host),
             Happening::FaultArmed(index) => self.fault_armed(index),
             Happening::PatienceEnds(index) => self.patience_ends(index),
@@ -355,7 +360,7 @@ impl World {
             self.hosts.get(&host).map_or((0, 0), |host| (host.powered_us, host.ahead_ms));
         Now {
             monotonic_ms: (self.now_us / 1_000).saturating_sub(powered_us / 1_000) + 1_000,
-            wall_ms: EPOCH_MS + self.now_ms() + ahead_ms,
+            wall_ms: (EPOCH_MS + self.now_ms()).saturating_add_signed(ahead_ms),
         }
     }
 
@@ -420,6 +425,7 @@ impl World {
     pub fn report(&self) -> Report {
         Report {
             seed: self.options.seed,
+            cut: crate::cut::Cut::default(),
             violation: self.violation.clone(),
             table: self.table.clone(),
             hash: self.trace.hash(),

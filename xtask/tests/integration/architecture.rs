@@ -6,7 +6,7 @@ use std::process::Command;
 use crate::common::sources;
 
 /// A crate may depend only on crates before it.
-const ORDER: [&str; 27] = [
+const ORDER: [&str; 29] = [
     "hafen-testing",
     "hafen-cib",
     "hafen-scheduler",
@@ -18,6 +18,8 @@ const ORDER: [&str; 27] = [
     "hafen-ownership",
     "hafen-protocol",
     "hafen-node",
+    "hafen-engine",
+    "hafen-dispatch",
     "hafen-simulation",
     "hafen-sys",
     "hafen-client",
@@ -36,7 +38,7 @@ const ORDER: [&str; 27] = [
     "hafen-cli",
 ];
 
-const PURE: [&str; 9] = [
+const PURE: [&str; 11] = [
     "hafen-cib",
     "hafen-scheduler",
     "hafen-reports",
@@ -46,6 +48,8 @@ const PURE: [&str; 9] = [
     "hafen-ownership",
     "hafen-protocol",
     "hafen-node",
+    "hafen-engine",
+    "hafen-dispatch",
 ];
 
 /// Runtimes, sockets, processes and system calls.

@@ -61,7 +61,7 @@ mod tests {
             since: 1_795_365_898,
             hosts,
             until: Some(1_795_365_916),
-            acknowledged: None,
+            ..Alarm::default()
         };
         let text = lines(&StatusReport { alarms: vec![alarm], ..StatusReport::default() }).concat();
         assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");

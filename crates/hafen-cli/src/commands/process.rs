@@ -24,13 +24,31 @@ const HUNG_DAEMON_LIMIT: Duration = Duration::from_secs(60);
 
 /// The daemon's socket, beside the executor's.
 const DAEMON_SOCKET: &str = "daemon.sock";
+/// The folder with the links for agents, beside the sockets.
+const TOOLS: &str = "tools";
 
 pub(super) fn daemon(config: &Path) -> anyhow::Result<ExitCode> {
     hafen_sys::close_umask();
     logging::start();
     let config = DaemonConfig::load(config)?;
-    hafen_daemon::run(config)?;
+    let agents = agents_of_executor(&config);
+    hafen_daemon::run(config, agents)?;
     Ok(ExitCode::SUCCESS)
+}
+
+/// The agents as the daemon's executor finds and runs them, for the daemon's own probes.
+fn agents_of_executor(config: &DaemonConfig) -> Agents {
+    let option = |name: &'static str| {
+        config
+            .executor_command
+            .windows(2)
+            .filter(move |pair| pair[0] == name)
+            .map(|pair| PathBuf::from(&pair[1]))
+    };
+    let mut paths = AgentPaths::default();
+    paths.ocf_extra.extend(option("--agents"));
+    let tools = option("--tools").next().unwrap_or_else(|| config.run_dir.join(TOOLS));
+    Agents { paths, environment: environment(&tools, &config.run_dir.join(DAEMON_SOCKET)) }
 }
 
 pub(super) fn remote(port: u16, in_container: bool) -> anyhow::Result<ExitCode> {
@@ -47,8 +65,11 @@ pub(super) fn executor(options: ExecutorOptions) -> anyhow::Result<ExitCode> {
     paths.ocf_extra.extend(options.agents);
     paths.fence.splice(0..0, options.fence_agents);
     let run_dir = options.socket.parent().unwrap_or(Path::new("/"));
-    let tools = options.tools.unwrap_or_else(|| run_dir.join("tools"));
-    let environment = environment(&tools, &run_dir.join(DAEMON_SOCKET))?;
+    let tools = options.tools.unwrap_or_else(|| run_dir.join(TOOLS));
+    let program = std::env::current_exe().context("the path of this program")?;
+    hafen_applets::install(&tools, &program, &[])
+        .with_context(|| format!("cannot make the links for agents in {}", tools.display()))?;
+    let environment = environment(&tools, &run_dir.join(DAEMON_SOCKET));
     let device = options.watchdog_device.map(WatchdogConfig::Device);
     let socket = options.watchdog_socket.zip(options.watchdog_host);
     let watchdog = device.or(socket.map(|(path, host)| WatchdogConfig::Socket(path, host)));
@@ -107,15 +128,12 @@ fn other_shell(folder: &Path, program: &Path) -> Option<PathBuf> {
 }
 
 /// What agents need to find the applets, by both ways that they look, and the applets to find the daemon.
-fn environment(tools: &Path, daemon: &Path) -> anyhow::Result<BTreeMap<String, String>> {
-    let program = std::env::current_exe().context("the path of this program")?;
-    hafen_applets::install(tools, &program, &[])
-        .with_context(|| format!("cannot make the links for agents in {}", tools.display()))?;
+fn environment(tools: &Path, daemon: &Path) -> BTreeMap<String, String> {
     let text = |path: &Path| path.to_string_lossy().into_owned();
     let tools = text(tools);
-    Ok(BTreeMap::from([
+    BTreeMap::from([
         ("PATH".to_owned(), format!("{tools}:{TOOL_PATH}")),
         ("HA_SBIN_DIR".to_owned(), tools),
         (SOCKET_VARIABLE.to_owned(), text(daemon)),
-    ]))
+    ])
 }

@@ -4,6 +4,7 @@ mod adopt;
 mod broken;
 mod channel;
 mod figures;
+mod foreign;
 mod guests;
 mod leases;
 mod life;
@@ -18,6 +19,21 @@ fn a_guest_migrates_and_shuts_down() {
 #[test]
 fn a_guest_from_create_to_delete() {
     guests::from_create_to_delete();
+}
+
+#[test]
+fn a_copy_started_by_hand_is_found_and_paused() {
+    foreign::is_found_and_paused();
+}
+
+#[test]
+fn full_a_copy_started_by_hand_is_only_reported_in_maintenance() {
+    foreign::is_only_reported_in_maintenance();
+}
+
+#[test]
+fn full_a_running_guest_is_found_without_its_file_and_under_two_names() {
+    foreign::is_found_without_its_file();
 }
 
 #[test]

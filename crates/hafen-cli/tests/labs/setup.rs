@@ -3,6 +3,7 @@
 
 mod bundles;
 mod members;
+mod releases;
 mod remote;
 
 use std::time::{Duration, Instant};

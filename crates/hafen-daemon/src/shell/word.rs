@@ -54,14 +54,11 @@ impl Shell {
             // The daemon has just started, and a newer host list may be on its way.
             return self.deferred.push((request, word));
         }
-        if self.connection.is_none() {
+        if !self.dispatcher.is_connected() {
             return self.word_counts(request, word);
         }
-        match self.ask_devices(request, host.as_deref()) {
-            Ok(todo) => {
-                self.words.insert(request, word);
-                self.devices_told(todo);
-            }
+        match self.dispatcher.drill(&self.node, request, host.as_deref()) {
+            Ok(()) => drop(self.words.insert(request, word)),
             Err(_) => self.word_counts(request, word),
         }
     }

@@ -76,6 +76,14 @@ pub(crate) fn probe_of(action: &Action) -> Option<(HostId, &str)> {
     (task == "monitor").then(|| Some((host_of(action).ok()?, known_name(resource))))?
 }
 
+/// The order for a probe that runs outside of any transition.
+pub(crate) fn probe_order(action: &Action, now: Now) -> Option<Execute> {
+    match execute(action, probe_of(action)?.0, String::new(), now) {
+        Ok(Command::Execute(order)) => Some(*order),
+        _ => None,
+    }
+}
+
 /// The order for an action; `None` when there is nothing to do.
 pub(super) fn command(action: &Action, key: &str, now: Now) -> Result<Option<Command>, String> {
     let transition_key = key.to_owned();

@@ -36,6 +36,7 @@ fn result(order: &Execute, rc: i32, op_status: i32, ended_s: u64) -> OperationRe
         ended_wall_ms: ended_s * 1000,
         queue_time_ms: 3,
         restart_parameters: None,
+        identity: None,
         sequence: 0,
     }
 }

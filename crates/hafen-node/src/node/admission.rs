@@ -12,13 +12,14 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use hafen_ownership::{Act, Admitted, Claim, Obstacle, Operation, Rule};
-use hafen_protocol::HostId;
-use hafen_protocol::message::{Execute, Message, OperationResult};
+use hafen_protocol::message::{Execute, Message, OperationResult, ResourceHistory};
+use hafen_protocol::{CopyOnChange, HostId};
 use hafen_scheduler::{ActionKind, Plan};
 
 use super::Node;
 use super::replicated::InOrder;
 use crate::membership::Phase;
+use crate::replica::copies::promoted_since;
 use crate::replica::{HostState, Refused, Standing, Waiver};
 use crate::testing::Mistake;
 use crate::{claims, events, history};
@@ -110,7 +111,7 @@ impl Node {
         let is_found = order.act() == Some(Act::Check)
             && order.task == "monitor"
             && result.rc != history::RC_NOT_RUNNING;
-        let uuid = is_found.then(|| self.replica.identity_for(order)).flatten();
+        let uuid = result.identity.clone().or_else(|| is_found.then(|| self.replica.identity_for(order))?);
         let Some(record) = self.replica.change(in_order).hosts.get_mut(&host) else { return };
         claims::apply_result(&mut record.status, result);
         if let Some((uuid, status)) = uuid.zip(record.status.of_order(order)) {
@@ -200,7 +201,7 @@ impl Node {
     fn order_refused(&mut self, refused: &Refused) -> String {
         let (order, why) = (&refused.operation, self.refusal_reason(refused));
         let before = self.admission.refused.insert(order.resource.clone(), order.clone());
-        let is_plan_wrong = refused.obstacles.iter().any(|obstacle| self.plan_knew_of(obstacle));
+        let is_plan_wrong = refused.obstacles.iter().any(|obstacle| self.plan_knew_of(order, obstacle));
         if is_plan_wrong || before.is_none() {
             let site = order.place.clone().unwrap_or_else(|| self.replica.uname(order.host));
             self.log(events::order_refused(order, &site, &why, is_plan_wrong));
@@ -212,10 +213,14 @@ impl Node {
     }
 
     /// Whether the history shows the copy on a member, so that no plan should have asked for another one.
-    fn plan_knew_of(&self, obstacle: &Obstacle<HostId>) -> bool {
+    fn plan_knew_of(&self, order: &Execute, obstacle: &Obstacle<HostId>) -> bool {
         let site = self.replica.place(obstacle.site).filter(|site| self.can_be_probed(site.id));
         let history = site.and_then(|site| site.status.resources.get(&obstacle.resource));
-        obstacle.claim == Some(Claim::Held) && history.is_some_and(history::is_active)
+        let is_promote = order.act() == Some(Act::Promote);
+        let shows = |history: &CopyOnChange<ResourceHistory>| {
+            if is_promote { promoted_since(history).is_some() } else { history::is_active(history) }
+        };
+        obstacle.claim == Some(Claim::Held) && history.is_some_and(shows)
     }
 
     fn can_be_probed(&self, site: HostId) -> bool {

@@ -60,9 +60,9 @@ impl Node {
         !possible_doubles.is_empty()
     }
 
-    fn tell_alarm(&mut self, alarm: &Alarm, how: &str) {
-        let resource = &alarm.resource;
-        self.log(events::runs_twice(resource, &alarm.hosts_in_words(), how));
+    pub(super) fn tell_alarm(&mut self, alarm: &Alarm, how: &str) {
+        let event = if alarm.promoted { events::promoted_too_often } else { events::runs_twice };
+        self.log(event(&alarm.resource, &alarm.hosts_in_words(), how));
     }
 
     /// The alarms that nobody has acknowledged.

@@ -16,7 +16,7 @@ use crate::api::{ConfigurationChanged, Output};
 use crate::driver::{Matched, Outcome};
 use crate::events::{self, Loss};
 use crate::history;
-use crate::replica::{FenceEntry, HostState, Refusal};
+use crate::replica::{HostState, Refusal};
 
 /// The clocks of two hosts may differ by so much, in milliseconds.
 pub(super) const CLOCKS_DIFFER_MS: u64 = 10_000;
@@ -183,17 +183,12 @@ impl Node {
         }
     }
 
-    /// A migration that ended after its target was known to be off: the target is on again, and may run the resource before its
-    /// daemon is here.
+    /// A migration may have ended after its target was fenced. The target may then be on again, and run the resource before its
+    /// daemon is here. The hosts' clocks cannot show which came first.
     fn note_late_arrival(&mut self, in_order: InOrder, result: &OperationResult) {
         let order = &result.order;
         let may_be_there = result.rc == 0 || result.op_status != 0;
         let Some(target) = self.replica.target_of(order).filter(|_| may_be_there) else { return };
-        let ended = |entry: &&FenceEntry| entry.start.target == target && entry.result.outcome.is_ok();
-        let off_ms = self.replica.fence_history.iter().rev().find(ended).map(|entry| entry.result.wall_ms);
-        if off_ms.is_some_and(|off_ms| result.ended_wall_ms + CLOCKS_DIFFER_MS < off_ms) {
-            return;
-        }
         let Some(record) = self.replica.change(in_order).hosts.get_mut(&target) else { return };
         if !matches!(record.state, HostState::Down { .. }) {
             return;
@@ -217,6 +212,8 @@ impl Node {
         if !self.replica.is_new_result(from.host, result) {
             return;
         }
+        let later = self.replica.after_earlier_records(result);
+        let result = later.as_ref().unwrap_or(result);
         let start_failure_is_fatal = self.start_failure_is_fatal();
         self.planner.refreshing.remove(&(from.host, result.order.resource.clone()));
         self.record_evidence(in_order, from.host, result);
@@ -348,6 +345,7 @@ impl Node {
             }
         }
         let changed: Vec<String> = changed.into_iter().map(|(name, _)| name).collect();
+        self.copies_delivered(in_order, host, &changed);
         match transition_key {
             Some(key) => {
                 self.planner.step_ended(key, Outcome::Done);

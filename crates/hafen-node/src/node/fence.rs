@@ -68,6 +68,14 @@ impl Node {
             {
                 "its connection is lost".to_owned()
             }
+            _ if !self.quorate()
+                && matches!(
+                    self.replica.properties().no_quorum_policy.as_deref(),
+                    Some("suicide" | "fence")
+                ) =>
+            {
+                "its partition has no quorum, and no-quorum-policy fences it".to_owned()
+            }
             _ => self.failure_that_fences(target).map_or_else(
                 || "an operation on it failed in a way that only fencing mends".to_string(),
                 |failure| words_of(&failure),
@@ -186,11 +194,31 @@ impl Node {
     pub fn fence_checks(&self) -> Vec<DeviceCheck> {
         let cib = self.live_cib();
         let facts = hafen_scheduler::fencing_facts(&cib, self.now.wall_ms / 1000);
+        fence_devices::checks(&cib, &facts, &self.fence_targets(), &self.identity.uname)
+    }
+
+    /// The parts of the configuration that [`Self::fence_checks`] comes from. Other changes are no reason to query the devices.
+    pub fn fence_configuration(&self) -> Vec<String> {
+        let cib = self.replica.cib();
+        let devices = cib.primitives().filter(|one| one.is_fencing_device());
+        let devices = devices.flat_map(|one| [Some(one.element()), one.template()]).flatten();
+        let is_for_other = |id| {
+            cib.resource(id).is_some_and(|one| {
+                !one.element().descendants().any(|inner| inner.attribute("class") == Some("stonith"))
+                    && !one.is_fencing_device()
+            })
+        };
+        let constraints =
+            cib.constraints().into_iter().flat_map(|section| section.children_named("rsc_location"));
+        let locations = constraints.filter(|one| !one.attribute("rsc").is_some_and(is_for_other));
+        devices.chain(locations).map(|one| one.to_xml_compact()).chain(self.fence_targets()).collect()
+    }
+
+    fn fence_targets(&self) -> Vec<String> {
         let remotes =
             self.replica.managed_remotes().into_iter().filter(|name| self.replica.machine_of(name).is_none());
         let hosts = self.replica.hosts.values().map(|record| record.uname.as_str());
-        let hosts: Vec<String> = hosts.chain(remotes).map(str::to_owned).collect();
-        fence_devices::checks(&cib, &facts, &hosts, &self.identity.uname)
+        hosts.chain(remotes).map(str::to_owned).collect()
     }
 
     /// Whether a host may be fenced by that member. One that does it to itself stays off, with all that runs well on it: the agent

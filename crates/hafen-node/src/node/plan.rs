@@ -141,6 +141,9 @@ impl Node {
         if hands_over && order.task.starts_with("migrate_") && !self.may_hand_over() {
             return Some(format!("{} is not handed over without quorum", order.resource));
         }
+        if self.is_alone() && order.task == "start" && order.class == "stonith" {
+            return Some(format!("without the cluster's messaging {} would not be used", order.resource));
+        }
         let target = match order.task.as_str() {
             "start" | "promote" => Some(order.host),
             _ => self.replica.target_of(order),

@@ -353,6 +353,7 @@ impl Node {
         lines.extend(fence_devices::warnings(self.replica.cib()));
         lines.extend(self.failed_devices());
         lines.extend(self.refusal_lines());
+        lines.extend(self.copy_warnings());
         if has_remote_nodes(self.replica.cib()) || !self.replica.closed.is_empty() {
             lines.extend(left_alone(live, self.now.epoch_seconds()));
         }

@@ -8,9 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_cib::Element;
 use hafen_cib::views::{Resource, ResourceKind};
-use hafen_protocol::message::{Acknowledgement, Alarm, Hello};
+use hafen_protocol::message::{Acknowledgement, Alarm, Hello, ResourceHistory};
 use hafen_protocol::{HostId, MemberId};
 
+use super::copies::{CopyReport, Since, promoted_since, running_since};
 use super::{HostRecord, HostState, Replica};
 use crate::history;
 
@@ -19,10 +20,10 @@ const ALARMS_MAXIMUM: usize = 50;
 
 /// A resource that runs twice by what hosts remember of it. It may have ended on one of them while nobody looked, as where a
 /// daemon was away: its hosts are asked again before anything is told or stopped.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct PossibleDouble {
-    /// Since when each host says that it runs the resource, in seconds since the Unix epoch.
-    since: BTreeMap<HostId, u64>,
+    /// Since when each host says that it runs the resource.
+    since: BTreeMap<HostId, Since>,
     /// The hosts whose memory still counts.
     unasked: BTreeSet<HostId>,
 }
@@ -41,6 +42,8 @@ impl Replica {
                 let earliest = known.hosts.entry(host.clone()).or_insert(*since);
                 *earliest = (*earliest).min(*since);
             }
+            known.beginning_unknown |= alarm.beginning_unknown;
+            known.promoted |= alarm.promoted;
             known.until = known.until.max(alarm.until);
             known.acknowledged = known.acknowledged.take().max(alarm.acknowledged.clone());
         }
@@ -67,12 +70,12 @@ impl Replica {
 
     /// Takes what hosts remember of a resource for a doubt, where `probes` can end it. Else it is an alarm at once.
     fn doubt_double(&mut self, resource: String, probes: bool, at: Option<u64>) -> Option<Alarm> {
-        let since = self.running_on(&resource);
+        let (since, allowed) = self.limited_copies(&resource, false);
         let is_told = self.alarms.iter().any(|alarm| alarm.resource == resource && alarm.until.is_none());
         if !probes || is_told || since.keys().any(|host| self.has_failed(*host, &resource)) {
             return self.find_double(&resource, at);
         }
-        if since.len() > 1 && self.runs_once(&resource) {
+        if since.len() > allowed {
             let unasked = since.keys().copied().collect();
             self.possible_doubles.insert(resource, PossibleDouble { since, unasked });
         }
@@ -102,14 +105,14 @@ impl Replica {
         if self.untold.is_empty() || !self.untold.remove(&(host, resource.to_owned())) {
             return self.find_double(resource, Some(at));
         }
-        let running = self.running_on(resource);
+        let (running, allowed) = self.limited_copies(resource, false);
         match (self.possible_doubles.get_mut(resource), running.get(&host)) {
             (Some(doubt), Some(&since)) if !doubt.since.contains_key(&host) => {
                 doubt.since.insert(host, since);
                 doubt.unasked.insert(host);
                 None
             }
-            (None, Some(_)) if running.len() > 1 => {
+            (None, Some(_)) if running.len() > allowed => {
                 self.doubt_double(resource.to_owned(), self.probes_always(), Some(at))
             }
             _ => self.find_double(resource, Some(at)),
@@ -122,37 +125,63 @@ impl Replica {
         if self.possible_doubles.get(resource).is_some_and(|doubt| !doubt.unasked.is_empty()) {
             return None;
         }
-        let mut running = self.running_on(resource);
-        let remotes = self
-            .hosts
-            .values()
-            .filter(|record| speaks_for_itself(record))
-            .flat_map(|record| &record.status.remotes);
-        running.extend(remotes.filter_map(|(name, remote)| {
-            Some((HostId::of_remote(name), history::runs_since(remote.status.resources.get(resource)?)?))
-        }));
-        if running.len() < 2 {
-            let its = self.alarms.iter_mut().filter(|alarm| alarm.resource == resource);
-            its.filter(|alarm| alarm.until.is_none()).for_each(|alarm| alarm.until = at);
+        let (mut running, allowed) = self.limited_copies(resource, true);
+        if running.len() <= allowed {
+            self.end_alarms(resource, at);
             if self.possible_doubles.get(resource).is_some_and(|doubt| self.is_answered(doubt, resource)) {
                 self.possible_doubles.remove(resource);
             }
             return None;
         }
-        if !self.runs_once(resource) {
+        // Instances that the cluster promoted itself exceed a `promoted-max` that was just lowered.
+        if at.is_some() && running.values().all(|since| since.is_exact) && !self.runs_once(resource) {
             return None;
         }
-        if let Some(doubt) = self.possible_doubles.remove(resource) {
-            // A look at it tells that it runs, not since when.
-            running
-                .iter_mut()
-                .for_each(|(host, at)| *at = doubt.since.get(host).map_or(*at, |&since| since.min(*at)));
+        // A probe shows that it runs, but not since when.
+        for (host, earlier) in
+            self.possible_doubles.remove(resource).into_iter().flat_map(|doubt| doubt.since)
+        {
+            if let Some(since) = running.get_mut(&host).filter(|since| earlier.at <= since.at) {
+                *since = earlier;
+            }
         }
-        let mut times: Vec<u64> = running.values().copied().collect();
-        times.sort_unstable();
-        let since = times[1];
-        let hosts: BTreeMap<String, u64> =
-            running.into_iter().map(|(host, since)| (self.uname(host), since)).collect();
+        let hosts = running.into_iter().map(|(host, since)| (self.uname(host), since)).collect();
+        self.raise_alarm(resource, hosts)
+    }
+
+    /// Raises and ends alarms by a host's report of foreign copies. Returns those that are new.
+    pub(crate) fn update_foreign_alarms(&mut self, host: HostId) -> Vec<Alarm> {
+        let Some(report) = self.hosts.get(&host).and_then(CopyReport::of) else { return Vec::new() };
+        for (resource, at) in report.ended {
+            let (running, allowed) = self.limited_copies(&resource, true);
+            if running.len() <= allowed {
+                self.end_alarms(&resource, Some(at));
+            }
+        }
+        report
+            .foreign
+            .into_iter()
+            .filter_map(|(resource, copy)| self.raise_alarm(&resource, copy.overlap))
+            .collect()
+    }
+
+    /// Records the end of a resource's alarms, unless a foreign copy still runs beside another one.
+    fn end_alarms(&mut self, resource: &str, at: Option<u64>) {
+        let is_open = |alarm: &Alarm| alarm.resource == resource && alarm.until.is_none();
+        if self.alarms.iter().any(is_open) && !self.has_foreign_overlap(resource) {
+            self.alarms.iter_mut().filter(|alarm| is_open(alarm)).for_each(|alarm| alarm.until = at);
+        }
+    }
+
+    /// Records that these hosts run a resource at the same time, if they are too many. Returns the alarm if it is new.
+    fn raise_alarm(&mut self, resource: &str, hosts: BTreeMap<String, Since>) -> Option<Alarm> {
+        let promoted_max = self.promoted_max(resource);
+        let mut times: Vec<Since> = hosts.values().copied().collect();
+        times.sort_by_key(|since| (since.at, since.is_exact));
+        // The overlap began with the first copy too many. Any later one that was only found may be older than that.
+        let excess = times.get(promoted_max.unwrap_or(1)..)?;
+        let (since, beginning_unknown) = (excess.first()?.at, excess.iter().any(|since| !since.is_exact));
+        let hosts: BTreeMap<String, u64> = hosts.into_iter().map(|(host, since)| (host, since.at)).collect();
         let is_it = |alarm: &&mut Alarm| {
             let seen_to = alarm.acknowledged.as_ref().is_some_and(|&(at, _)| since > at);
             alarm.resource == resource && (!seen_to || alarm.since == since)
@@ -164,7 +193,14 @@ impl Replica {
             }
             return None;
         }
-        let alarm = Alarm { resource: resource.to_owned(), since, hosts, until: None, acknowledged: None };
+        let alarm = Alarm {
+            resource: resource.to_owned(),
+            since,
+            beginning_unknown,
+            promoted: promoted_max.is_some(),
+            hosts,
+            ..Alarm::default()
+        };
         self.alarms.push(alarm.clone());
         self.bound_alarms();
         Some(alarm)
@@ -189,19 +225,39 @@ impl Replica {
         }
     }
 
-    /// Where a resource runs, by the hosts' own word, and since when.
-    fn running_on(&self, resource: &str) -> BTreeMap<HostId, u64> {
+    /// The copies of a resource whose number is limited, and that limit: those that run, or of a promotable clone those that are
+    /// promoted. Other clones have none.
+    fn limited_copies(&self, resource: &str, with_remotes: bool) -> (BTreeMap<HostId, Since>, usize) {
+        let running = self.recorded_copies(resource, with_remotes, running_since);
+        if running.len() < 2 || self.runs_once(resource) {
+            return (running, 1);
+        }
+        let promoted = |maximum| (self.recorded_copies(resource, with_remotes, promoted_since), maximum);
+        self.promoted_max(resource).map_or((BTreeMap::new(), 1), promoted)
+    }
+
+    /// The hosts and remote nodes for whose own history `since` gives a time.
+    fn recorded_copies(
+        &self,
+        resource: &str,
+        with_remotes: bool,
+        since: fn(&ResourceHistory) -> Option<Since>,
+    ) -> BTreeMap<HostId, Since> {
         // Of two connections to a remote node only the later one works.
         let is_connection = self.properties().remotes.contains_key(resource);
-        let present = self.hosts.iter().filter(|(_, record)| speaks_for_itself(record) && !is_connection);
-        let running = present.filter_map(|(&host, record)| {
+        let present = || self.hosts.iter().filter(|(_, record)| speaks_for_itself(record));
+        let on_hosts = present().filter(|_| !is_connection).filter_map(|(&host, record)| {
             let arrives = record.status.arriving.contains_key(resource);
             let may_be_paused =
                 record.status.broken_migrations.get(resource).is_some_and(|one| one.next.is_some());
             let history = record.status.resources.get(resource).filter(|_| !arrives && !may_be_paused)?;
-            Some((host, history::runs_since(history)?))
+            Some((host, since(history)?))
         });
-        running.collect()
+        let remotes = present().filter(|_| with_remotes).flat_map(|(_, record)| &record.status.remotes);
+        let on_remotes = remotes.filter_map(|(name, remote)| {
+            Some((HostId::of_remote(name), since(remote.status.resources.get(resource)?)?))
+        });
+        on_hosts.chain(on_remotes).collect()
     }
 
     /// Whether every resource is looked for on every host. Else what a host forgot might never be found again, and start a second

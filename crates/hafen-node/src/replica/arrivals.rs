@@ -6,6 +6,8 @@ use hafen_protocol::HostId;
 use hafen_protocol::message::{Execute, HostStatus, OperationRecord};
 use serde::{Deserialize, Serialize};
 
+use hafen_protocol::message::OperationResult;
+
 use super::{HostState, Replica};
 use crate::history;
 
@@ -24,6 +26,25 @@ pub struct Arrival {
 pub type Arrivals = BTreeMap<HostId, BTreeMap<String, Arrival>>;
 
 impl Replica {
+    /// A result with a later time, if its host's clock puts it before its own order, or before an earlier record of a migration.
+    ///
+    /// The scheduler compares a migration's records with those of other hosts by their times. Clocks that differ would make it
+    /// restart a healthy resource again and again, or take each failure for expired.
+    pub(crate) fn after_earlier_records(&self, result: &OperationResult) -> Option<OperationResult> {
+        let is_migration = |task: &str| matches!(task, "migrate_to" | "migrate_from");
+        let histories = self.places().filter_map(|place| place.status.resources.get(&result.order.resource));
+        let records = histories.flat_map(|history| history.operations.values());
+        let compared =
+            records.filter(|record| is_migration(&record.task) || is_migration(&result.order.task));
+        let ended = result.ended_wall_ms / 1000;
+        let latest = compared.map(|record| record.last_rc_change).max().filter(|at| *at > ended);
+        let earliest = latest.map_or(0, |at| at + 1).max(result.order.ordered_at);
+        let shift_ms = (earliest > ended).then(|| earliest * 1000 - result.ended_wall_ms)?;
+        let (started_wall_ms, ended_wall_ms) =
+            (result.started_wall_ms + shift_ms, result.ended_wall_ms + shift_ms);
+        Some(OperationResult { started_wall_ms, ended_wall_ms, ..result.clone() })
+    }
+
     /// The host that a migration leads to; nothing for other orders.
     pub(crate) fn target_of(&self, order: &Execute) -> Option<HostId> {
         let (_, target) = history::migration_of(order).filter(|_| order.task == "migrate_to")?;

@@ -63,6 +63,18 @@ fn lineage(resource: Resource<'_>) -> impl Iterator<Item = Resource<'_>> {
     std::iter::successors(Some(resource), |inner| inner.parent())
 }
 
+/// The `promoted-max` of a clone or bundle.
+pub(super) fn configured_promoted_max(top: Resource<'_>) -> usize {
+    let meta = |name: &str| top.configured_meta(name, hafen_cib::views::NO_RULES);
+    let in_bundle = |name: &str| top.element().children().find_map(|container| container.attribute(name));
+    let configured = match top.kind() {
+        ResourceKind::Bundle => in_bundle("promoted-max").or_else(|| in_bundle("masters")),
+        _ => meta("promoted-max").or_else(|| meta("master-max")),
+    };
+    let limit = configured.and_then(hafen_scheduler::score::parse).and_then(|limit| limit.try_into().ok());
+    limit.unwrap_or(1)
+}
+
 impl HostRecord {
     fn trust(&self) -> Trust {
         match self.state {
@@ -78,7 +90,13 @@ impl Replica {
     /// Checks an order against the claims of all hosts and remote nodes.
     pub(crate) fn admit(&self, order: Execute, rule: &Rule) -> Result<Permit<Execute>, Box<Refused>> {
         let (at, no_claims) = (site_of(&order), Claims::default());
-        let sites = if rule.limit.is_some() { self.sites(&order, &no_claims) } else { Vec::new() };
+        let mut sites = if rule.limit.is_some() { self.sites(&order, &no_claims) } else { Vec::new() };
+        // A foreign copy must not keep the rightful one from migrating, or from being resumed.
+        let is_new = rule.limit.is_some() && matches!(order.act(), Some(Act::Start | Act::Promote));
+        let (hosts, foreign) = if is_new { self.foreign_claims(&order.resource) } else { Default::default() };
+        for site in sites.iter_mut().filter(|site| site.id != at && hosts.contains(&site.id)) {
+            site.claims = &foreign;
+        }
         hafen_ownership::admit(order, at, rule, sites).map_err(Box::new)
     }
 
@@ -91,12 +109,6 @@ impl Replica {
             _ if order.is_of_connection() => return Rule::UNLIMITED,
             Some(Act::Promote) => self.promotion_limit(order, resource),
             _ if self.runs_once(&order.resource) => (1, Vec::new()),
-            // A partition without quorum takes nothing from a lost host, not even a fence device.
-            _ if Waiver::of(order) == Some(Waiver::NoQuorum)
-                && resource.is_some_and(|one| one.is_fencing_device() && one.parent().is_none()) =>
-            {
-                (1, Vec::new())
-            }
             _ => return Rule::UNLIMITED,
         };
         let requires = resource.and_then(|resource| resource.meta("requires"));
@@ -116,14 +128,6 @@ impl Replica {
         let Some(top) = resource.and_then(|resource| lineage(resource).last()) else {
             return (1, Vec::new());
         };
-        let meta = |name: &str| top.configured_meta(name, hafen_cib::views::NO_RULES);
-        let in_bundle = |name: &str| top.element().children().find_map(|container| container.attribute(name));
-        let configured = match top.kind() {
-            ResourceKind::Bundle => in_bundle("promoted-max").or_else(|| in_bundle("masters")),
-            _ => meta("promoted-max").or_else(|| meta("master-max")),
-        };
-        let limit =
-            configured.and_then(hafen_scheduler::score::parse).and_then(|limit| limit.try_into().ok());
         let base = base_name(&order.resource);
         let mut siblings = Vec::new();
         if base != order.resource {
@@ -132,7 +136,7 @@ impl Replica {
             siblings.sort_unstable();
             siblings.dedup();
         }
-        (limit.unwrap_or(1), siblings)
+        (configured_promoted_max(top), siblings)
     }
 
     /// The UUID of the VM that an order is for: from its definition in the configuration, or as its site has reported it.

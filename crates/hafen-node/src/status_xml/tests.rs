@@ -45,6 +45,7 @@ fn ended_at(status: &mut HostStatus, order: &Execute, rc: i32, at: u64) {
         ended_wall_ms: at * 1_000 + 20,
         queue_time_ms: 0,
         restart_parameters: None,
+        identity: None,
         sequence: 0,
     };
     history::record_result(status, &result, "node1", true);

@@ -446,6 +446,7 @@ impl World {
                     self.agents.cancelled(host, resource, task, interval_ms);
                 }
                 Output::AcknowledgeResults { .. }
+                | Output::Copies(_)
                 | Output::SaveInput { .. }
                 | Output::ConfigurationChanged(_)
                 | Output::Alert(_) => {}

@@ -5,6 +5,7 @@ pub(crate) mod console;
 mod files;
 mod grow;
 mod inquiry;
+mod listing;
 mod offers;
 mod volumes;
 
@@ -23,6 +24,7 @@ use crate::libvirt::admin::{self as libvirt, Libvirt};
 use crate::xen::admin as xl;
 use files::Files;
 pub(crate) use files::{Scratch, definition, real};
+use listing::Inventory;
 
 /// How long a hypervisor may take for one question.
 const LIMIT: Duration = Duration::from_secs(100);
@@ -37,7 +39,7 @@ pub(crate) fn deadline() -> Deadline {
 pub fn serve() -> io::Result<()> {
     let mut input = BufReader::new(File::from(io::stdin().as_fd().try_clone_to_owned()?));
     let mut output = File::from(io::stdout().as_fd().try_clone_to_owned()?);
-    let mut files = Files::default();
+    let (mut files, mut inventory) = (Files::default(), Inventory::default());
     loop {
         let mut line = String::new();
         if (&mut input).take(LINE_BYTES_MAXIMUM).read_line(&mut line)? == 0 {
@@ -45,7 +47,7 @@ pub fn serve() -> io::Result<()> {
         }
         let mut attached = None;
         let answer = match serde_json::from_str(&line) {
-            Ok(question) => answer(question, &mut files, &mut attached),
+            Ok(question) => answer(question, &mut files, &mut inventory, &mut attached),
             Err(error) => {
                 Err(format!("cannot read the question ({error}). Install the same release on all hosts"))
             }
@@ -61,7 +63,12 @@ fn json(answer: Result<impl Serialize, String>) -> Result<Value, String> {
     serde_json::to_value(answer?).map_err(|error| error.to_string())
 }
 
-fn answer(question: Question, files: &mut Files, attached: &mut Option<File>) -> Result<Value, String> {
+fn answer(
+    question: Question,
+    files: &mut Files,
+    inventory: &mut Inventory,
+    attached: &mut Option<File>,
+) -> Result<Value, String> {
     let is_xl = |guest: &Guest| guest.hypervisor == Hypervisor::Xl;
     match question {
         Question::Facts => json(facts()),
@@ -101,6 +108,15 @@ fn answer(question: Question, files: &mut Files, attached: &mut Option<File>) ->
             files.keep();
             Ok(Value::Null)
         }
+        Question::Identify(vms) => {
+            json(Ok(vms.iter().map(|(id, file)| crate::identify::here(id, file)).collect::<Vec<_>>()))
+        }
+        Question::Watch(vms) => {
+            inventory.watch(vms);
+            Ok(Value::Null)
+        }
+        Question::List(skip) => json(inventory.list(&skip)),
+        Question::Pause(resource, instance) => json(inventory.pause(&resource, instance)),
         Question::Remove(path) => json(files::remove(&path)),
         Question::Console(resource, kind) => {
             *attached = Some(console::open(&resource, kind)?);

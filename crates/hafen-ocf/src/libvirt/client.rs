@@ -23,6 +23,7 @@ const RESUME: u32 = 28;
 const SET_AUTOSTART: u32 = 29;
 const SET_MEMORY: u32 = 31;
 const SHUTDOWN: u32 = 33;
+const SUSPEND: u32 = 34;
 const AUTH_LIST: u32 = 66;
 const AUTH_POLKIT: u32 = 70;
 const IS_PERSISTENT: u32 = 151;
@@ -200,6 +201,10 @@ impl Client {
 
     pub(super) fn resume(&mut self, domain: &Domain) -> Result<(), CallError> {
         self.0.call(RESUME, domain.arguments()).map(drop)
+    }
+
+    pub(super) fn suspend(&mut self, domain: &Domain) -> Result<(), CallError> {
+        self.0.call(SUSPEND, domain.arguments()).map(drop)
     }
 
     pub(super) fn shut_down(&mut self, domain: &Domain) -> Result<(), CallError> {

@@ -5,11 +5,11 @@ use std::time::Duration;
 use hafen_cib::Document;
 
 use super::client::{Client, Domain};
-use super::identity::{Definition, Identity};
+use super::identity::Identity;
 use super::parameters::{Driver, Parameters};
 use super::state::{Mark, Presence, State};
 use super::wire::CallError;
-use super::{daemon, qemu, xen};
+use super::{daemon, naming, qemu, xen};
 use crate::deadline::Deadline;
 use crate::operation::Operation;
 use crate::outcome::AgentError;
@@ -62,16 +62,21 @@ impl Guest {
         let deadline = Deadline::after(operation.own_limit());
         let noted = Identity::noted(&parameters.resource);
         let is_noted = noted.is_some();
-        let defined = || Definition::read(&parameters.config).ok().map(|definition| definition.identity);
-        // The file may be on storage that is not mounted here. Most are named after their domains.
-        let identity = noted.or_else(defined).unwrap_or_else(|| {
-            let stem = parameters.config.file_stem().map(|stem| stem.to_string_lossy().into_owned());
-            Identity {
-                name: parameters.name.clone().or(stem).unwrap_or_else(|| parameters.resource.clone()),
-                uuid: None,
-            }
-        });
+        let identity = noted.unwrap_or_else(|| Identity { name: parameters.resource.clone(), uuid: None });
         Self { parameters, operation, deadline, identity, is_noted }
+    }
+
+    /// Finds out which domain the resource is, unless it was seen running here.
+    pub(super) fn identify(&mut self) -> Result<(), AgentError> {
+        if !self.is_noted {
+            self.identity = naming::find(&self.parameters, self.deadline)?;
+        }
+        Ok(())
+    }
+
+    /// A foreign copy that the cluster has adopted since is no longer foreign.
+    fn valid_mark(&self, mark: Option<Mark>) -> Option<Mark> {
+        mark.filter(|mark| !(mark.is_foreign && self.is_noted))
     }
 
     pub(super) fn note(&self, domain: &Domain) {
@@ -100,7 +105,7 @@ impl Guest {
             }
         }
         client.until(self.deadline);
-        Ok(Sight { state, mark, libvirt: Ok((client, domain)) })
+        Ok(Sight { state, mark: self.valid_mark(mark), libvirt: Ok((client, domain)) })
     }
 
     /// Asks libvirtd, after a restart if need be, or else the hypervisor. An error: nobody knows.
@@ -131,7 +136,7 @@ impl Guest {
         };
         let (state, mark) =
             seen.map_err(|error| AgentError::generic(format!("the VM's state is unknown: {why}; {error}")))?;
-        Ok(Sight { state, mark, libvirt: Err(why) })
+        Ok(Sight { state, mark: self.valid_mark(mark), libvirt: Err(why) })
     }
 
     /// Powers the guest off. Success proves that it is gone.

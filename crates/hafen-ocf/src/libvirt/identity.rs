@@ -56,6 +56,13 @@ impl Identity {
         serde_json::from_slice(&fs::read(note_path(resource)).ok()?).ok()
     }
 
+    /// The names of the domains that were last seen running as any resource.
+    pub(super) fn noted_names() -> Vec<String> {
+        let paths = fs::read_dir(STATE_DIR).into_iter().flatten().flatten().map(|entry| entry.path());
+        let notes = paths.filter(|path| path.extension().is_some_and(|end| end == "json"));
+        notes.filter_map(|path| Some(Self::noted(path.file_stem()?.to_str()?)?.name)).collect()
+    }
+
     pub(super) fn note(&self, resource: &str) {
         let write = |()| fs::write(note_path(resource), serde_json::to_vec(self)?);
         if let Err(error) = hafen_sys::closed_folder(Path::new(STATE_DIR)).and_then(write) {

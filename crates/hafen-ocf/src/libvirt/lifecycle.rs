@@ -8,7 +8,7 @@ use super::guest::{Guest, Sight};
 use super::identity::{Definition, Identity};
 use super::parameters::Driver;
 use super::state::{Presence, State};
-use super::{qemu, xen};
+use super::{naming, qemu, xen};
 use crate::deadline::Deadline;
 use crate::operation::stored_definition;
 use crate::outcome::{AgentError, OcfCode};
@@ -25,7 +25,8 @@ pub(super) fn start(guest: &mut Guest) -> Result<(), AgentError> {
         Some(text) => {
             Definition::parse(text.into_bytes()).map_err(|why| AgentError::generic(why.to_string()))?
         }
-        None => Definition::read(&guest.parameters.config)?,
+        None => Definition::read(&guest.parameters.config)
+            .inspect_err(|_| naming::mark_reported(&guest.parameters))?,
     };
     guest.identity = definition.identity;
     let mut sight = guest.look()?;

@@ -3,10 +3,12 @@
 pub(crate) mod admin;
 mod client;
 mod daemon;
+pub(crate) mod foreign;
 mod guest;
 mod identity;
 mod lifecycle;
 mod migration;
+mod naming;
 pub(crate) mod parameters;
 mod qemu;
 pub(crate) mod quick;
@@ -16,6 +18,7 @@ mod xen;
 
 use hafen_protocol::handover::Step;
 
+use crate::identify;
 use crate::operation::Operation;
 use crate::outcome::{AgentError, OcfCode};
 use guest::Guest;
@@ -38,12 +41,22 @@ fn act(action: &str) -> Result<i32, AgentError> {
     let variable = |name: &str| std::env::var(name).ok();
     let (parameters, verdict) = Parameters::from_variables(variable);
     let mut guest = Guest::new(parameters, Operation::from_variables(variable));
+    // A start takes the domain from the definition that it starts.
+    if !matches!(action, "start" | "reload-agent" | "validate-all")
+        && let Err(error) = guest.identify()
+    {
+        return naming::unidentified(&guest.parameters, action, error)
+            .map(|()| OcfCode::Success.exit_status());
+    }
     if let Some(step) = Step::named(action) {
         return migration::step(&guest, step).map(|found| found as i32);
     }
     match action {
         "monitor" | "status" => {
             let is_probe = variable("OCF_RESKEY_CRM_meta_interval").is_none_or(|interval| interval == "0");
+            if is_probe {
+                identify::report(foreign::domain_id(guest.identity.name.clone(), guest.identity.uuid).uuid);
+            }
             return lifecycle::monitor(&guest, is_probe).map(OcfCode::exit_status);
         }
         "start" => verdict.and_then(|()| lifecycle::start(&mut guest))?,

@@ -43,13 +43,44 @@ impl Status {
     }
 }
 
-/// The UUID that a process has as a QEMU.
-fn uuid_of(pid: u32) -> Option<Uuid> {
+/// The name and UUID that a process has as a QEMU.
+fn domain_of(pid: u32) -> Option<(String, Uuid)> {
     let line = fs::read(format!("/proc/{pid}/cmdline")).ok()?;
     let line = String::from_utf8_lossy(&line);
-    let mut words =
-        line.split('\0').skip_while(|word| !word.starts_with("guest=")).skip_while(|word| *word != "-uuid");
-    Uuid::parse(words.nth(1)?)
+    let mut words = line.split('\0');
+    let name = words.find_map(|word| word.strip_prefix("guest="))?.split(',').next()?;
+    Some((name.to_owned(), Uuid::parse(words.skip_while(|word| *word != "-uuid").nth(1)?)?))
+}
+
+fn uuid_of(pid: u32) -> Option<Uuid> {
+    domain_of(pid).map(|(_, uuid)| uuid)
+}
+
+/// The names of all domains that have a process, also those that libvirtd has lost track of.
+pub(super) fn process_names() -> io::Result<Vec<String>> {
+    Ok(hafen_sys::process_ids()?.into_iter().filter_map(domain_of).map(|(name, _)| name).collect())
+}
+
+/// The name, UUID and process id of each domain that libvirtd has started and that still exists.
+pub(super) fn active() -> io::Result<Vec<(String, Uuid, u32)>> {
+    let entries = match fs::read_dir(STATUS_DIR) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        other => other?,
+    };
+    let domain = |entry: fs::DirEntry| {
+        let name = entry.file_name().to_str()?.strip_suffix(".pid")?.to_owned();
+        let pid = fs::read_to_string(entry.path()).ok()?.trim().parse().ok()?;
+        Some((name, uuid_of(pid)?, pid))
+    };
+    Ok(entries.flatten().filter_map(domain).collect())
+}
+
+/// Whether libvirtd is migrating the domain to or from this host.
+pub(super) fn is_migrating(identity: &Identity) -> bool {
+    Status::of(identity).is_some_and(|status| {
+        let job = status.0.root().child("job").and_then(|job| job.attribute("async"));
+        job.is_some_and(|job| job.starts_with("migration"))
+    })
 }
 
 /// The processes with the domain's UUID. A name is not enough: users can have guests of their own.

@@ -52,6 +52,8 @@ pub(super) struct Mark {
     pub(super) has_arrived: bool,
     /// A user had paused the guest, and it stays so.
     pub(super) was_suspended: bool,
+    /// Not a migration: the cluster paused this copy, because somebody started it while the VM ran on another host.
+    pub(super) is_foreign: bool,
 }
 
 fn host_name() -> String {
@@ -59,6 +61,8 @@ fn host_name() -> String {
 }
 
 impl Mark {
+    pub(super) const FOREIGN_XML: &str = "<foreign/>";
+
     pub(super) fn xml(was_suspended: bool) -> String {
         format!(r#"<migration source="{}" suspended="{was_suspended}"/>"#, escaped(&host_name()))
     }
@@ -67,6 +71,7 @@ impl Mark {
         Self {
             has_arrived: element.attribute("source") != Some(&host_name()),
             was_suspended: element.attribute("suspended") == Some("true"),
+            is_foreign: element.name().ends_with("foreign"),
         }
     }
 }
@@ -79,7 +84,7 @@ pub(super) enum Presence {
     Owned,
     /// The source's copy, paused for the hand-over.
     Outgoing,
-    /// The target's copy, not complete.
+    /// A copy that must never run: the target's incomplete one, or a foreign one that the cluster has paused.
     Incoming,
     /// The target's copy, complete and never resumed.
     Arrived,
@@ -89,6 +94,9 @@ impl Presence {
     pub(super) fn of(state: State, mark: Option<Mark>) -> Self {
         match (state, mark.map(|mark| mark.has_arrived)) {
             (State::Off, _) => Self::Absent,
+            (State::Suspended | State::Paused, _) if mark.is_some_and(|mark| mark.is_foreign) => {
+                Self::Incoming
+            }
             (State::PausedByMigration, Some(false)) => Self::Outgoing,
             (State::Suspended, Some(true)) => Self::Arrived,
             (State::PausedByMigration | State::Paused, Some(true)) => Self::Incoming,

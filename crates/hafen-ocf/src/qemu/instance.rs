@@ -8,6 +8,7 @@
 //!                serial.sock, screen.sock   the guest's consoles
 //!                arrival.json    the last live migration to here, and how it ended
 //!                outgoing.json   a live migration from here that has not been settled
+//!                foreign.json    the cluster paused this copy, which it did not start
 //!                qemu.log        what QEMU said
 //! ```
 //! An agent may be killed at any point. Whatever it was doing, the next one finds the process by its record, or, without
@@ -95,6 +96,8 @@ pub enum Note {
     Arrival,
     /// An [`Outgoing`].
     Outgoing,
+    /// `true`: the cluster paused this copy, because somebody started it while the VM ran on another host.
+    Foreign,
 }
 
 impl Note {
@@ -103,6 +106,7 @@ impl Note {
             Self::Launch => "launch.json",
             Self::Arrival => "arrival.json",
             Self::Outgoing => "outgoing.json",
+            Self::Foreign => "foreign.json",
         }
     }
 }
@@ -192,6 +196,11 @@ impl Instance {
         self.note::<Arriving>(Note::Arrival).is_some_and(|arrival| arrival.fate == Fate::Waiting)
     }
 
+    /// Whether the copy in this run state must not be resumed: it is still arriving, or it is a paused foreign copy.
+    pub fn must_not_run(&self, run_state: &str) -> bool {
+        self.awaits_arrival() || run_state == "paused" && self.note(Note::Foreign) == Some(true)
+    }
+
     /// Writes a note as a whole: a reader finds the old one or the new one.
     pub fn write_note<T: Serialize>(&self, note: Note, content: &T) -> Result<(), AgentError> {
         let path = self.folder.join(note.file_name());
@@ -227,11 +236,12 @@ impl Instance {
         }
         self.remove_note(Note::Launch)?;
         self.remove_note(Note::Outgoing)?;
+        self.remove_note(Note::Foreign)?;
         let left = ["control.sock", "monitor.sock", "serial.sock", "screen.sock", "process"];
         left.into_iter().try_for_each(|name| self.remove_file(name))
     }
 
-    fn recorded_process(&self) -> Option<ProcessIdentity> {
+    pub(super) fn recorded_process(&self) -> Option<ProcessIdentity> {
         let text = fs::read_to_string(self.folder.join("process")).ok()?;
         let (pid, start_time_ticks) = text.trim_end().split_once(' ')?;
         Some(ProcessIdentity { pid: pid.parse().ok()?, start_time_ticks: start_time_ticks.parse().ok()? })

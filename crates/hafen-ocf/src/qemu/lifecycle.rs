@@ -41,7 +41,7 @@ pub(crate) enum Meaning {
 /// The meaning of a run state. `incoming` tells whether the guest may not run here yet.
 pub(crate) fn meaning(run_state: &str, incoming: bool) -> Meaning {
     match run_state {
-        _ if incoming => Meaning::NotHere("a guest is to arrive here by live migration"),
+        _ if incoming => Meaning::NotHere("this copy is still arriving, or was paused as a second copy"),
         // The last is the short pause at the end of a live migration, the one before a guest that sleeps by its own will.
         "running" | "save-vm" | "restore-vm" | "debug" | "colo" | "suspended" | "finish-migrate" => {
             Meaning::Running
@@ -71,8 +71,9 @@ pub(crate) fn monitor(parameters: &Parameters, operation: &Operation) -> Result<
     match instance.look(&instance.monitor_socket(), deadline)? {
         Sight::Absent => Ok(OcfCode::NotRunning),
         Sight::Unreachable(process, error) => Err(unreachable(process, &error)),
-        Sight::Seen(_, run_state, _) => match meaning(&run_state, instance.awaits_arrival()) {
-            Meaning::Running => Ok(OcfCode::Success),
+        Sight::Seen(_, run_state, _) => match meaning(&run_state, instance.must_not_run(&run_state)) {
+            // A foreign copy that runs again is adopted.
+            Meaning::Running => instance.remove_note(Note::Foreign).map(|()| OcfCode::Success),
             Meaning::NotHere(why) => {
                 eprintln!("INFO: {}: {why}", parameters.name);
                 Ok(OcfCode::NotRunning)
@@ -137,7 +138,7 @@ fn start_over(
     (process, run_state, qmp): (ProcessIdentity, &str, &mut Qmp),
     deadline: Deadline,
 ) -> Result<bool, AgentError> {
-    match meaning(run_state, instance.awaits_arrival()) {
+    match meaning(run_state, instance.must_not_run(run_state)) {
         Meaning::Running => Ok(true),
         Meaning::NotHere(_) => instance.kill(process).map(|()| false),
         Meaning::SentAway => match migration::settle(parameters, instance, process, qmp, deadline)? {
@@ -207,7 +208,7 @@ pub(crate) fn stop(parameters: &Parameters, operation: &Operation) -> Result<Ocf
             process
         }
         Sight::Seen(process, run_state, mut qmp) => {
-            if meaning(&run_state, instance.awaits_arrival()) == Meaning::Running {
+            if meaning(&run_state, instance.must_not_run(&run_state)) == Meaning::Running {
                 let limit = parameters.shutdown_timeout.unwrap_or_else(|| operation.two_thirds());
                 press_power_button(&mut qmp, process, deadline.at_most(limit));
             }

@@ -1,6 +1,7 @@
 //! The agent `ocf:hafen:qemu`.
 
 pub mod command;
+pub(crate) mod foreign;
 pub mod instance;
 mod lifecycle;
 pub mod metadata;

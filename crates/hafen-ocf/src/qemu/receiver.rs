@@ -178,15 +178,17 @@ impl Receiver {
         let _lock = instance.lock(deadline)?;
         match instance.look(&instance.control_socket(), deadline)? {
             Sight::Absent => instance.clean()?,
-            Sight::Seen(process, run_state, _) => match meaning(&run_state, instance.awaits_arrival()) {
-                // What is left of an earlier migration. The sender has the guest now, so it is not here.
-                Meaning::NotHere(_) | Meaning::SentAway => instance.kill(process)?,
-                Meaning::Running | Meaning::Broken(_) => {
-                    return Err(AgentError::generic(format!(
-                        "it is here already, in the run state '{run_state}'"
-                    )));
+            Sight::Seen(process, run_state, _) => {
+                match meaning(&run_state, instance.must_not_run(&run_state)) {
+                    // What is left of an earlier migration. The sender has the guest now, so it is not here.
+                    Meaning::NotHere(_) | Meaning::SentAway => instance.kill(process)?,
+                    Meaning::Running | Meaning::Broken(_) => {
+                        return Err(AgentError::generic(format!(
+                            "it is here already, in the run state '{run_state}'"
+                        )));
+                    }
                 }
-            },
+            }
             Sight::Unreachable(process, error) => {
                 let pid = process.pid;
                 return Err(AgentError::generic(format!("a QEMU (process {pid}) of it is here: {error}")));

@@ -3,7 +3,7 @@
 use std::thread;
 use std::time::Duration;
 
-use super::notes::Notes;
+use super::notes::{Note, Notes};
 use super::parameters::Parameters;
 use super::watchers::{self, Watcher};
 use super::xl::{Domain, Xl};
@@ -37,7 +37,7 @@ pub(super) enum State {
     Arrived,
     /// Shut down, crashed or dying.
     Ended,
-    /// Not handed over. The source may have resumed its own copy.
+    /// Must never run. It was not handed over, and the source may have resumed its own copy. Or it is a paused foreign copy.
     Incoming,
 }
 
@@ -76,12 +76,17 @@ impl Guest<'_> {
         }
     }
 
+    fn state_of(&self, domain: &Domain) -> State {
+        let is_foreign = domain.is_paused() && self.notes.read(Note::Foreign) == Some(domain.id.to_string());
+        if is_foreign { State::Incoming } else { State::of(domain) }
+    }
+
     /// The copy that counts.
     pub(super) fn look(&self) -> Result<Option<(State, Domain)>, AgentError> {
         Ok(self
             .copies()?
             .into_iter()
-            .map(|domain| (State::of(&domain), domain))
+            .map(|domain| (self.state_of(&domain), domain))
             .min_by_key(|(state, _)| *state))
     }
 
@@ -112,7 +117,7 @@ impl Guest<'_> {
         let mut failure = None;
         loop {
             let copies = self.copies().map_err(|error| failure.take().unwrap_or(error))?;
-            let Some(domain) = copies.iter().find(|domain| is_chosen(State::of(domain))) else {
+            let Some(domain) = copies.iter().find(|domain| is_chosen(self.state_of(domain))) else {
                 return Ok(());
             };
             if let Some(failure) = failure {

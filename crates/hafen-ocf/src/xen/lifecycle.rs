@@ -45,7 +45,7 @@ pub(super) fn start(guest: &Guest<'_>, config: &Config) -> Result<(), AgentError
     Transfer::abort(guest)?;
     guest.notes.forget_migration()?;
     match guest.look()? {
-        Some((State::Running, _)) => {}
+        Some((State::Running, _)) => guest.notes.remove(Note::Foreign)?,
         _ => create(guest, config)?,
     }
     while let Err(error) = run_scripts(guest) {
@@ -137,6 +137,8 @@ pub(super) fn monitor(guest: &Guest<'_>) -> Result<OcfCode, AgentError> {
         }
         Some((State::Running, domain)) => {
             if !domain.is_paused() {
+                // A foreign copy that runs again is adopted.
+                guest.notes.remove(Note::Foreign)?;
                 run_scripts(guest)?;
             }
             sizing::set_utilization(guest, &domain);

@@ -2,6 +2,7 @@
 
 pub(crate) mod admin;
 mod config;
+pub(crate) mod foreign;
 mod guest;
 mod lifecycle;
 pub(crate) mod metadata;
@@ -53,7 +54,15 @@ fn act(action: &str) -> Result<i32, AgentError> {
     }
     let has_no_file = parameters.xmfile.as_os_str().is_empty();
     match action {
-        "monitor" | "status" => return lifecycle::monitor(&guest()?).map(OcfCode::exit_status),
+        "monitor" | "status" => {
+            let found = lifecycle::monitor(&guest()?)?;
+            if variable("OCF_RESKEY_CRM_meta_interval").is_none_or(|interval| interval == "0") {
+                crate::identify::report(
+                    crate::hypervisor::definition(&parameters.xmfile).and_then(|vm| vm.uuid),
+                );
+            }
+            return Ok(found.exit_status());
+        }
         "start" => {
             let config =
                 validity.and_then(|()| lifecycle::validate(&parameters, stored_definition(has_no_file)?, xl));

@@ -6,6 +6,7 @@ use super::notes::{Note, Notes};
 use super::parameters::Parameters;
 use super::watchers::Watcher;
 use super::xl::Xl;
+use crate::identify;
 use crate::outcome::{AgentError, OcfCode};
 
 /// The name of the domain.
@@ -56,6 +57,12 @@ fn search(parameters: &Parameters, notes: &Notes, xl: Xl) -> Result<Search, Agen
     }
     let living = xl.guests()?.into_iter().filter(|domain| State::of(domain) != State::Ended);
     let mut names: Vec<String> = living.map(|domain| base_name(&domain.name).to_owned()).collect();
+    if !names.is_empty()
+        && parameters.xmfile.is_absolute()
+        && let Some(domain) = identify::one_elsewhere(&parameters.resource, &parameters.xmfile, xl.deadline)
+    {
+        return Ok(Search::Found(domain.name));
+    }
     if names.contains(&parameters.resource) {
         return Ok(Search::Found(parameters.resource.clone()));
     }

@@ -19,6 +19,8 @@ pub(super) enum Note {
     Log,
     /// The guest has not run here since the target got its state.
     Left,
+    /// The id of a domain that the cluster paused, because somebody started it while the VM ran on another host.
+    Foreign,
 }
 
 impl Note {
@@ -30,6 +32,7 @@ impl Note {
             Self::Transfer => "transfer",
             Self::Log => "log",
             Self::Left => "left",
+            Self::Foreign => "foreign",
         }
     }
 }

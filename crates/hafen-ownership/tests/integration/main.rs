@@ -1,4 +1,3 @@
 //! The ledger's rules by example, and all of its states for a small cluster.
 
-mod model;
 mod rules;

@@ -202,7 +202,7 @@ fn a_failure_is_cleaned_up_where_it_is_read() {
 fn alarms_and_fencings_are_acknowledged_where_they_are_read() {
     let mut cluster = Cluster::healthy();
     let hosts = [("host1".to_owned(), 1_795_662_000), ("host2".to_owned(), 1_795_662_700)].into();
-    let alarm = Alarm { resource: "db".into(), since: 1_795_662_700, hosts, until: None, acknowledged: None };
+    let alarm = Alarm { resource: "db".into(), since: 1_795_662_700, hosts, ..Alarm::default() };
     cluster.status.alarms.push(alarm);
     let mut screen = screen_of(&cluster);
     let first = seen(&screen, 80, 24);

@@ -1,7 +1,6 @@
 //! Shell: plays seeds of the simulation on all cores, and says what did not hold.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
-use std::collections::BTreeSet;
 use std::io::{IsTerminal as _, Write as _};
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -33,7 +32,7 @@ struct Arguments {
     seeds: u64,
     /// The first seed: a number, or storm-NUMBER for storms (a few kinds of faults, again and again within minutes), or
     /// migration-NUMBER for storms with broken live migrations, remote-NUMBER for storms with remote nodes,
-    /// bundle-NUMBER for storms with bundles.
+    /// bundle-NUMBER for storms with bundles, promotable-NUMBER for storms with a promotable clone and an administrator.
     #[arg(long, default_value = "1")]
     first: Seed,
     /// Threads; as many as there are cores when not given.
@@ -91,11 +90,13 @@ fn main() -> ExitCode {
     let threads = arguments.threads.unwrap_or(cores);
     let began = Instant::now();
     let terminal = std::io::stderr().is_terminal();
-    let mut seeds: BTreeSet<Seed> = arguments.first.range(arguments.seeds).collect();
+    let mut seeds: Vec<_> =
+        arguments.first.range(arguments.seeds).map(|seed| (seed, Cut::default())).collect();
     if arguments.failed_before {
-        seeds.extend(failed_before().map(|(seed, _)| seed));
+        let more: Vec<_> =
+            failed_before().flat_map(|one| one.runs()).filter(|run| !seeds.contains(run)).collect();
+        seeds.extend(more);
     }
-    let seeds: Vec<Seed> = seeds.into_iter().collect();
     let progress = |runs: u64, report: &runner::Report| {
         if terminal || runs.is_multiple_of(100) || report.violation.is_some() {
             let word = report.violation.as_ref().map_or("", |_| " FAILED");
@@ -108,7 +109,7 @@ fn main() -> ExitCode {
     let tail = arguments.tail.unwrap_or(if arguments.no_shrink { TAIL_LINES } else { 0 });
     for report in &summary.failures {
         print!("{}", runner::describe(report, arguments.mutant, tail));
-        if !arguments.no_shrink {
+        if !arguments.no_shrink && report.cut.is_empty() {
             tell_shrunk(report.seed, arguments.mutant);
         }
     }

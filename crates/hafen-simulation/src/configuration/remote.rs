@@ -25,7 +25,7 @@ pub fn nodes_of(kind: Kind) -> &'static [Node] {
     match kind {
         Kind::Remote => &NODES,
         Kind::Bundle => &BUNDLED,
-        Kind::Plain | Kind::Storm | Kind::Migration => &[],
+        Kind::Plain | Kind::Storm | Kind::Migration | Kind::Promotable => &[],
     }
 }
 
@@ -108,7 +108,7 @@ impl Configuration {
         self.add(nodes, resources, constraints);
     }
 
-    fn add(&mut self, nodes: String, resources: String, constraints: String) {
+    pub(super) fn add(&mut self, nodes: String, resources: String, constraints: String) {
         for (end, more) in [("</nodes>", nodes), ("</resources>", resources), ("</constraints>", constraints)]
         {
             self.xml = self.xml.replace(end, &(more + end));

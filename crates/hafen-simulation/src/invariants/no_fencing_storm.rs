@@ -1,7 +1,8 @@
 //! `no_fencing_storm`: a host is fenced only for a recorded cause, and one cause leads to one successful fencing at most.
 //!
 //! Causes are recorded by the world as it sees them happen: a host or its daemon is lost from a member's view, a stop fails,
-//! a migration to it ends well after it was fenced, an operator asks. A cluster that starts and knows nothing of a host may
+//! a migration to it ends well after it was fenced, an operator asks. For a member a cause expires after two minutes.
+//! A cluster that starts and knows nothing of a host may
 //! fence it too. A second fencing without a new cause counts when somebody in the asking member's view knew of the first
 //! one's success; where nobody there did (the fencer was lost with the answer, or hangs and the others went on without it) it
 //! is a new attempt, not a storm. Neither is it one where the asking member has not seen the host since its own daemon

@@ -31,10 +31,7 @@ pub struct Observed {
 /// The hash of what a node has replicated.
 pub fn state_hash(node: &Node, whole: bool) -> u64 {
     let replica = node.replica();
-    let configuration = (replica.digest(), replica.lineage);
-    let records =
-        (&replica.hosts, &replica.fencings, &replica.fence_history, &replica.closed, replica.seasoned);
-    fingerprint(&(configuration, whole.then_some(records)))
+    if whole { fingerprint(&replica.comparable()) } else { fingerprint(&(replica.digest(), replica.lineage)) }
 }
 
 /// The messages that the network has delivered to a member in its view.

@@ -35,7 +35,7 @@ impl World {
                 let opening = membership.is_some_and(|one| one.term.is_some() && !one.term_open);
                 coordinates && opening
             }
-            Aim::BusyHost => host.executor.flights().any(|flight| flight.order.interval_ms == 0),
+            Aim::BusyHost => host.executor.running().any(|order| order.interval_ms == 0),
             Aim::ChangingHost => self.clients.pending().any(|(member, _)| Some(member) == host.member()),
             Aim::WritingHost => host.daemon.as_ref().is_some_and(|daemon| !daemon.effects.is_empty()),
         }
@@ -44,8 +44,6 @@ impl World {
     /// Whether a migration is under way on a host.
     pub(super) fn migrates(&self, id: HostId) -> bool {
         let migration = |task: &str| task.starts_with("migrate");
-        self.hosts
-            .get(&id)
-            .is_some_and(|host| host.executor.flights().any(|flight| migration(&flight.order.task)))
+        self.hosts.get(&id).is_some_and(|host| host.executor.running().any(|order| migration(&order.task)))
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hafen_node::api::{Identity, Settings};
+use hafen_node::api::{CopyResult, Identity, Settings};
 use hafen_node::{Input, Node, Output};
 use hafen_protocol::client::{Event, Reply};
 use hafen_protocol::sequencer::Input as NetworkInput;
@@ -13,12 +13,17 @@ use crate::dice::bounds;
 use crate::host::Daemon;
 use crate::invariants::Invariant;
 use crate::mutant::Mutant;
+use crate::seed::Kind;
 use crate::situations::Situation;
 
 /// A node that puts out more than this for one input does not stop.
 const OUTPUTS_MAXIMUM: usize = 100_000;
 /// A node that asks for more time-outs than this in one millisecond spins.
 const WAKES_MAXIMUM: u32 = 50;
+/// How often the mutant that holds results back does so, in a thousand.
+const HELD_BACK: u64 = 20;
+/// For how long, in milliseconds.
+const HELD_BACK_MS: u64 = 4_000;
 
 impl World {
     /// A daemon starts, with what its disk and `/run` hold.
@@ -45,8 +50,8 @@ impl World {
         if let Some(Mutant::Node(mistake)) = self.mutant {
             node.give(mistake);
         }
-        let busy = host.executor.flights().any(|flight| flight.order.interval_ms == 0);
-        host.daemon = Some(Daemon::new(node, incarnation, now_us));
+        let busy = host.executor.running().any(|order| order.interval_ms == 0);
+        host.daemon = Some(Daemon::new(node, incarnation, host.uname.clone(), (now, now_us)));
         self.note(Some(id), format_args!("daemon starts, run {}", incarnation.0));
         self.disturbed(id);
         if busy {
@@ -59,6 +64,9 @@ impl World {
         if self.quiet {
             // Its disk may be the only one that has the mode.
             self.after_ms(0, Happening::MaintenanceEnds);
+        }
+        if matches!(self.options.seed.kind, Kind::Migration | Kind::Promotable) {
+            self.copy_check_ends(MemberId { host: id, incarnation }, CopyResult::Ready);
         }
         self.drain(MemberId { host: id, incarnation });
     }
@@ -88,38 +96,9 @@ impl World {
         self.clients.daemon_gone(member, now_us);
         self.note(Some(id), "daemon is gone");
         self.disturbed(id);
-        self.watchdog_looked_at(id);
+        self.fencings.retain(|(by, _), _| *by != member);
         self.network(NetworkInput::ProcessGone(member));
         true
-    }
-
-    /// A daemon connects to its executor.
-    pub(super) fn connect(&mut self, id: HostId, incarnation: Incarnation) {
-        let Some(host) = self.hosts.get_mut(&id) else { return };
-        if !host.executor.alive {
-            return;
-        }
-        let Some(daemon) = host.daemon.as_mut().filter(|daemon| daemon.incarnation == incarnation) else {
-            return;
-        };
-        if std::mem::replace(&mut daemon.connected, true) {
-            return;
-        }
-        let (accepted, mut results, recovered) = host.executor.connect();
-        if self.mutant == Some(Mutant::LoseResults) {
-            results.clear();
-        }
-        self.watchdog_looked_at(id);
-        for result in &results {
-            self.count_late_arrival(result);
-        }
-        let text =
-            format!("connects to its executor: {} accepted, {} results", accepted.len(), results.len());
-        self.note(Some(id), text);
-        self.feed(
-            MemberId { host: id, incarnation },
-            Input::ExecutorConnected { accepted, results, recovered },
-        );
     }
 
     /// Gives a node an input, and carries out what it wants.
@@ -135,10 +114,9 @@ impl World {
         self.drain(to);
     }
 
-    /// A node's time-out is due, if it still is.
+    /// A daemon's timeout is due, if it still is.
     pub(super) fn wake(&mut self, id: HostId, incarnation: Incarnation) {
-        let now = self.now_of(id);
-        let now_us = self.now_us;
+        let (now, now_us) = (self.now_of(id), self.now_us);
         let Some(daemon) = self.hosts.get_mut(&id).and_then(|host| host.daemon_mut(incarnation)) else {
             return;
         };
@@ -146,20 +124,95 @@ impl World {
             return;
         }
         daemon.wake_us = None;
+        daemon.wakes = if daemon.woken_us / 1_000 == now_us / 1_000 { daemon.wakes + 1 } else { 0 };
+        daemon.woken_us = now_us;
         if daemon.node.poll_timeout().is_some_and(|due_ms| due_ms <= now.monotonic_ms) {
-            daemon.wakes = if daemon.woken_us / 1_000 == now_us / 1_000 { daemon.wakes + 1 } else { 0 };
-            daemon.woken_us = now_us;
-            let spins = daemon.wakes > WAKES_MAXIMUM;
             daemon.node.handle_timeout(now);
-            if spins {
-                self.violate(Invariant::Sound, format!("the node of host{id} spins"));
-            }
+        }
+        daemon.dispatcher.handle_timeout(&daemon.node, now);
+        if daemon.wakes > WAKES_MAXIMUM {
+            self.violate(Invariant::Sound, format!("the daemon of host{id} spins"));
         }
         self.drain(MemberId { host: id, incarnation });
     }
 
+    /// A daemon handles what its executor has sent.
+    pub(super) fn link_events(&mut self, to: MemberId) {
+        let now = self.now_of(to.host);
+        while let Some(daemon) = self.daemon_of(to).filter(|daemon| !daemon.hangs)
+            && let Some(event) = daemon.inbox.pop_front()
+        {
+            daemon.dispatcher.handle_link(&daemon.node, now, event);
+            self.drain(to);
+        }
+    }
+
+    pub(super) fn daemon_of(&mut self, member: MemberId) -> Option<&mut Daemon> {
+        self.hosts.get_mut(&member.host)?.daemon_mut(member.incarnation)
+    }
+
+    /// Carries out the outputs of a daemon's dispatcher, and sends its requests.
+    fn dispatch(&mut self, from: MemberId) {
+        while let Some(daemon) = self.daemon_of(from) {
+            if let Some((connection, request)) = daemon.dispatcher.poll_request() {
+                if daemon.session.as_ref().is_some_and(|(current, _)| *current == connection) {
+                    self.executor_asked(from.host, request);
+                }
+                continue;
+            }
+            match daemon.dispatcher.poll_output() {
+                Some(hafen_dispatch::Output::Node(input)) => self.pass_to_node(from, input),
+                Some(hafen_dispatch::Output::Event { kind, text, cause, .. }) => {
+                    self.note(Some(from.host), format_args!("{kind}: {text} [{cause}]"));
+                }
+                Some(hafen_dispatch::Output::Drilled(..)) => {}
+                None => return,
+            }
+        }
+    }
+
+    /// The checks and the mutants see what a dispatcher gives its node.
+    fn pass_to_node(&mut self, to: MemberId, mut input: Input) {
+        let results = match &mut input {
+            Input::ExecutorConnected { results, .. } => {
+                results.retain(|_| self.mutant != Some(Mutant::LoseResults));
+                results.iter().for_each(|result| self.count_late_arrival(result));
+                results.as_mut_slice()
+            }
+            Input::OperationEnded(result) => {
+                if self.mutant == Some(Mutant::ResultOvertakes) && self.dice.chance(HELD_BACK) {
+                    return self.after_ms(HELD_BACK_MS, Happening::ResultArrives(to, result.clone()));
+                }
+                std::slice::from_mut(&mut **result)
+            }
+            Input::FenceEnded(result) => {
+                self.fencing_ended(to, result);
+                &mut []
+            }
+            _ => &mut [],
+        };
+        if self.mutant == Some(Mutant::SpellParametersOtherwise) {
+            results
+                .iter_mut()
+                .flat_map(|result| result.order.parameters.values_mut())
+                .for_each(|value| value.push_str("%09"));
+        }
+        let now = self.now_of(to.host);
+        if let Some(daemon) = self.daemon_of(to) {
+            daemon.node.handle(now, input);
+        }
+    }
+
+    /// Gives an output of a node to its dispatcher.
+    pub(super) fn pass_to_dispatcher(&mut self, from: MemberId, output: Output) {
+        let now = self.now_of(from.host);
+        let left = self.daemon_of(from).and_then(|daemon| daemon.dispatcher.handle_output(now, output));
+        assert!(left.is_none(), "nobody carries out {left:?}");
+    }
+
     pub(super) fn drain(&mut self, from: MemberId) {
         for count in 0.. {
+            self.dispatch(from);
             let Some(daemon) =
                 self.hosts.get_mut(&from.host).and_then(|host| host.daemon_mut(from.incarnation))
             else {
@@ -183,7 +236,8 @@ impl World {
         else {
             return;
         };
-        let Some(due_ms) = daemon.node.poll_timeout() else { return };
+        let due_ms =
+            daemon.node.poll_timeout().unwrap_or(u64::MAX).min(daemon.dispatcher.poll_timeout(&daemon.node));
         let at_us = now_us + due_ms.saturating_sub(now_ms) * 1_000;
         if daemon.wake_us.is_none_or(|wake_us| at_us < wake_us) {
             daemon.wake_us = Some(at_us);
@@ -201,18 +255,6 @@ impl World {
                     host.remembered = Some(remembered);
                 }
             }
-            Output::Run(order) => self.operation_ordered(from, order.into_inner()),
-            Output::Cancel { resource, task, interval_ms } => {
-                self.note(Some(from.host), format_args!("no longer repeats {resource}_{task}_{interval_ms}"));
-                if let Some(host) = self.hosts.get_mut(&from.host) {
-                    host.executor.cancel(&(resource, task, interval_ms));
-                }
-            }
-            Output::AcknowledgeResults { through } => {
-                if let Some(host) = self.hosts.get_mut(&from.host) {
-                    host.executor.acknowledge(through);
-                }
-            }
             Output::Fence(start) => self.fence_ordered(from, *start),
             Output::Reply { request, reply } => self.replied(from, request, *reply),
             Output::Event(event) => {
@@ -223,17 +265,27 @@ impl World {
                 }
             }
             Output::Alert(_) | Output::ConfigurationChanged(_) => {}
+            Output::Copies(command) => self.copy_check_begins(from, command),
             Output::Exit { reason } => {
                 self.note(Some(from.host), format_args!("exits: {reason}"));
                 self.exited(from);
             }
             Output::SaveInput { number, cib, now } => self.save_input(from.host, number, *cib, now),
-            Output::Watchdog { feed, timeout_ms, .. } => self.watchdog_reported(from.host, feed, timeout_ms),
+            Output::Run(_)
+            | Output::Cancel { .. }
+            | Output::AcknowledgeResults { .. }
+            | Output::Watchdog { .. } => {
+                self.pass_to_dispatcher(from, output);
+            }
         }
     }
 
     /// A daemon ended by its own will; whoever supervises it starts it again.
     fn exited(&mut self, member: MemberId) {
+        if let Some(daemon) = self.daemon_of(member) {
+            daemon.dispatcher.release_watchdog(&daemon.node);
+        }
+        self.dispatch(member);
         let Some(host) = self.hosts.get_mut(&member.host) else { return };
         let boot = host.boot;
         if host.leaves_for_good {

@@ -104,6 +104,8 @@ impl World {
                     self.lose_bus(member, "the connection broke");
                 }
             }
+            FaultKind::Refresh => self.refresh(victim, &mut dice),
+            FaultKind::ClockStep => self.step_clock(victim, &mut dice),
             FaultKind::ResourceDies => self.kill_resource(victim, &mut dice),
             _ => self.worsen(&fault, victim, &mut dice),
         }
@@ -241,6 +243,10 @@ impl World {
                 conduct.stop_lies = dice.within(bounds(0, often));
                 conduct.monitor_lies = dice.within(bounds(0, often));
             }),
+            FaultKind::FailingProbes => self.set_conduct(victim, dice, |conduct, dice| {
+                conduct.probe_fails = dice.within(bounds(often, 1_000));
+                conduct.role_change_fails = dice.within(bounds(0, often));
+            }),
             FaultKind::FailingDevice => self.devices.conduct.fails = often,
             FaultKind::HangingDevice => self.devices.conduct.hangs = often,
             FaultKind::LateDevice => self.devices.conduct.answers_late = often,
@@ -293,7 +299,10 @@ impl World {
             FaultKind::SlowDisk | FaultKind::FailingDisk | FaultKind::FullDisk => {
                 self.set_disk(victim, DiskCondition::Healthy);
             }
-            FaultKind::FailingAgents | FaultKind::HangingAgents | FaultKind::LyingAgents => {
+            FaultKind::FailingAgents
+            | FaultKind::HangingAgents
+            | FaultKind::LyingAgents
+            | FaultKind::FailingProbes => {
                 for host in self.hosts.values_mut() {
                     host.disturbed_us = self.now_us;
                     host.conduct = Conduct::default();
@@ -347,7 +356,7 @@ impl World {
         let coordinates = host.node().is_some_and(|node| node.is_coordinator());
         let fencing = self.fencings_in_flight().next().is_some();
         let fences = self.fencings_in_flight().any(|request| request.by == member);
-        let unheard = host.executor.unacknowledged() > 0;
+        let unheard = !host.executor.engine.state().unacknowledged.is_empty();
         let powered = host.powered;
         if coordinates && fencing {
             self.reach(Situation::CoordinatorLostWithFencingInFlight);

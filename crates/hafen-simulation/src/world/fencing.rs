@@ -1,46 +1,38 @@
-//! Fencing, from the node's order through the devices to the answer.
+//! Checks each fencing, from the node's order to the dispatcher's result.
 
-use hafen_node::Input;
 use hafen_node::replica::HostState;
-use hafen_protocol::message::{FenceDevice, FenceResult, FenceStart, ProofLevel};
+use hafen_node::{Input, Output};
+use hafen_protocol::message::{FenceResult, FenceStart, ProofLevel};
 use hafen_protocol::{HostId, MemberId};
 
-use super::{Happening, World};
+use super::World;
 use crate::configuration::fencing::Fencing;
 use crate::configuration::uname;
-use crate::device::Reach;
-use crate::fencer::{Fencer, Step};
 use crate::host::{Daemon, Host};
 use crate::invariants::Invariant;
 use crate::invariants::no_fencing_storm::{Asked, no_fencing_storm};
 use crate::mutant::Mutant;
-use crate::options::OPERATOR_MS;
 use crate::situations::Situation;
 
 /// How long after a failed stop a fencing counts as its consequence, in microseconds.
 const STOP_TO_FENCE_US: u64 = 60_000_000;
-/// How often it is looked whether a daemon that hangs takes its device's answer, in milliseconds.
-const HANGING_MS: u64 = 250;
+/// For how long a member may be fenced for a past cause, or after it has entered a view, in microseconds.
+const CAUSE_LASTS_US: u64 = 120_000_000;
 
-/// A request to a device.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Request {
-    /// For which fencing.
-    pub(crate) fencing: u64,
-    /// What it has its hands on.
-    pub(crate) reach: Reach,
-    /// Whose power.
-    pub(crate) target: HostId,
-    /// Whether that is switched on.
-    pub(crate) on: bool,
-    /// Whether the answer is "done".
-    pub(crate) done: bool,
+/// A fencing whose node has no result yet.
+#[derive(Debug)]
+pub(super) struct InFlight {
+    start: FenceStart,
+    pub(super) by: MemberId,
+    /// What was known when it was ordered.
+    pub(super) asked: Asked,
+    /// The boot of the target at that time, if it had power.
+    boot: Option<u64>,
 }
 
 impl World {
-    /// Fencings whose nodes were not told yet how they ended.
-    pub(super) fn fencings_in_flight(&self) -> impl Iterator<Item = &Fencer> {
-        self.fencings.values().filter(|fencer| !fencer.told)
+    pub(super) fn fencings_in_flight(&self) -> impl Iterator<Item = &InFlight> {
+        self.fencings.values()
     }
 
     /// A node asks for a fencing.
@@ -60,7 +52,9 @@ impl World {
         self.note(Some(from.host), text);
         self.tell(format_args!("{} fences {}: {}", uname(from.host.0), start.target_uname, start.cause));
         if self.mutant == Some(Mutant::SkipTheProof) {
-            return self.fence_answered(from, &start, true, 0);
+            let (id, outcome, wall_ms) = (start.id, Ok(ProofLevel::OffVerified), start.wall_ms);
+            let result = FenceResult { id, outcome, device: None, tried: Vec::new(), took_ms: 0, wall_ms };
+            return self.feed(from, Input::FenceEnded(Box::new(result)));
         }
         // Its id names the host that ordered it.
         let orders = start.id.split('-').next().and_then(|id| id.parse().ok()).map_or(from.host, HostId);
@@ -76,20 +70,75 @@ impl World {
         if self.failed_stops.remove(&start.target).is_some_and(|us| us + STOP_TO_FENCE_US > self.now_us) {
             self.reach(Situation::FencedForFailedStop);
         }
-        self.begin_fencing(from, start.clone());
         if self.mutant == Some(Mutant::FenceTwice) {
-            self.begin_fencing(from, start);
+            self.begin_fencing(from, format!("{}-again", start.id), start.clone());
+        }
+        self.begin_fencing(from, start.id.clone(), start);
+    }
+
+    fn begin_fencing(&mut self, by: MemberId, id: String, start: FenceStart) {
+        let ordering = self.hosts.get(&by.host).and_then(|host| host.node()?.membership().coordinator);
+        let lacks_quorum = |member: MemberId| {
+            self.hosts.get(&member.host).and_then(Host::node).is_some_and(|node| !node.quorate())
+        };
+        if self.options.configuration.policy == "suicide"
+            && ordering.into_iter().chain([by]).any(lacks_quorum)
+        {
+            self.causes.record(start.target, self.now_us, "no-quorum-policy fences its partition");
+        }
+        let asked = self.asked_now(by, &start);
+        let boot = self.hosts.get(&start.target).filter(|host| host.powered).map(|host| host.boot);
+        self.pass_to_dispatcher(by, Output::Fence(Box::new(FenceStart { id: id.clone(), ..start.clone() })));
+        self.fencings.entry((by, id)).or_insert(InFlight { start, by, asked, boot });
+    }
+
+    /// A dispatcher has the result of a fencing.
+    pub(super) fn fencing_ended(&mut self, by: MemberId, result: &FenceResult) {
+        let Some(fencer) = self.fencings.remove(&(by, result.id.clone())) else { return };
+        let (start, target, fenced) = (&fencer.start, fencer.start.target, result.outcome.is_ok());
+        let outcome =
+            result.outcome.as_ref().map_or_else(|why| format!("failed: {why}"), |_| "done".to_owned());
+        let text =
+            format!("{} is told: {} of {} {outcome}", uname(by.host.0), start.action, start.target_uname);
+        self.note(None, &text);
+        self.tell(text);
+        if result.tried.iter().any(|one| one.level > 1) {
+            self.reach(Situation::FencedByLaterLevel);
+        }
+        if !fenced {
+            return self.reach(Situation::FencingFailed);
+        }
+        let view = self.hosts.get(&by.host).and_then(|host| host.node()?.membership().view.as_ref());
+        if view
+            .and_then(|view| view.members.get(&target))
+            .is_some_and(|run| Some(*run) != start.target_incarnation)
+        {
+            self.reach(Situation::FenceResultAfterTargetRejoined);
+        }
+        if start.action == "on" {
+            return;
+        }
+        let boot = self.hosts.get(&target).filter(|host| host.powered).map(|host| host.boot);
+        if boot.is_some() && boot == fencer.boot {
+            self.check_said_off(&fencer);
+        }
+        if self.still_counts(&fencer) && !self.remotes.contains_key(&target) {
+            if let Some(text) = no_fencing_storm(&self.causes, target, &fencer.asked) {
+                self.violate(Invariant::NoFencingStorm, text);
+            }
+            self.causes.succeeded(target, fencer.asked.clone(), self.now_us);
         }
     }
 
-    fn begin_fencing(&mut self, from: MemberId, start: FenceStart) {
-        let asked = self.asked_now(from, &start);
-        let boot = self.hosts.get(&start.target).filter(|host| host.powered).map(|host| host.boot);
-        let delay_ms = start.delay_ms;
-        self.fencing_number += 1;
-        let number = self.fencing_number;
-        self.fencings.insert(number, Fencer::new(start, from, self.now_ms(), asked, boot));
-        self.after_ms(delay_ms, Happening::FencingBegins(number));
+    /// The last cause for fencing a host. For a member it expires, unless it still holds: a stop has failed, or a daemon hangs.
+    fn current_cause(&self, target: HostId, is_present: bool) -> Option<(u64, String)> {
+        let lasts = self.hosts.get(&target).is_some_and(|host| {
+            host.stop_failed
+                || host.hangs()
+                || !host.executor.alive
+                || host.joined_us + CAUSE_LASTS_US > self.now_us
+        });
+        self.causes.last(target).filter(|(us, _)| !is_present || lasts || us + CAUSE_LASTS_US > self.now_us)
     }
 
     /// What those who ask know of earlier fencings of the same host.
@@ -122,12 +171,13 @@ impl World {
             all.filter(|one| one.target == start.target).map(|one| one.id.clone()).collect::<Vec<_>>()
         });
         let exclusive = &self.options.configuration.exclusive;
+        let is_present = view.as_ref().is_some_and(|view| view.members.contains_key(&start.target));
         Asked {
             id: start.id.clone(),
             us: self.now_us,
             known: known.collect(),
-            cause: self.causes.last(start.target),
-            present: view.as_ref().is_some_and(|view| view.members.contains_key(&start.target)),
+            cause: self.current_cause(start.target, is_present),
+            present: is_present,
             names_a_run: start.target_incarnation.is_some(),
             is_active: self.agents.active_on(start.target).any(|(name, _)| exclusive.contains(name)),
             unseen: asking.is_some_and(|daemon| {
@@ -137,154 +187,9 @@ impl World {
         }
     }
 
-    /// Whether whoever does a fencing can go on with it: nothing, if it is gone, and with it what it did.
-    fn fences_still(&mut self, number: u64) -> Option<bool> {
-        let by = self.fencings.get(&number)?.by;
-        let daemon = self.hosts.get(&by.host).and_then(|host| host.daemon.as_ref());
-        match daemon.filter(|daemon| daemon.incarnation == by.incarnation) {
-            Some(daemon) => Some(!daemon.hangs),
-            None => {
-                self.fencings.remove(&number);
-                None
-            }
-        }
-    }
-
-    /// The delay before a fencing is over.
-    pub(super) fn fencing_begins(&mut self, number: u64) {
-        match self.fences_still(number) {
-            None => {}
-            Some(false) => self.after_ms(HANGING_MS, Happening::FencingBegins(number)),
-            Some(true) => {
-                let now_ms = self.now_ms();
-                let step = self.fencings.get_mut(&number).map(|fencer| fencer.step(now_ms));
-                self.fencing_steps(number, step);
-            }
-        }
-    }
-
-    fn fencing_steps(&mut self, number: u64, step: Option<Step>) {
-        match step {
-            Some(Step::Ask(device, on, limit_ms)) => self.ask_device(number, &device, on, limit_ms),
-            Some(Step::Tell(fenced)) => {
-                self.fencing_told(number, fenced);
-                let now_ms = self.now_ms();
-                let step = self.fencings.get_mut(&number).map(|fencer| fencer.after(fenced, now_ms));
-                self.fencing_steps(number, step);
-            }
-            Some(Step::End) => {
-                self.fencings.remove(&number);
-            }
-            None => {}
-        }
-    }
-
-    fn ask_device(&mut self, number: u64, device: &FenceDevice, on: bool, limit_ms: u64) {
-        let Some(target) = self.fencings.get(&number).map(|fencer| fencer.start.target) else { return };
-        let Some(reach) = Reach::of(device) else {
-            let text = format!("{} is no device of this world ({})", device.id, device.agent);
-            return self.violate(Invariant::Sound, text);
-        };
-        let mut course = self.devices.draw(reach, limit_ms, &mut self.device_dice);
-        let supplied = self.hosts.get(&target).is_some_and(|host| host.supplied());
-        if reach == Reach::Board && !supplied {
-            // It is as dead as its host.
-            course.holds_after_ms = None;
-            course.done = false;
-            self.reach(Situation::BoardWithoutPower);
-        }
-        if self.fencings.get(&number).is_some_and(|fencer| fencer.level() > 0) {
-            self.reach(Situation::FencedByLaterLevel);
-        }
-        let request = Request { fencing: number, reach, target, on, done: course.done };
-        if let Some(ms) = course.holds_after_ms {
-            let struck = if self.mutant == Some(Mutant::WrongOutlet) { self.beside(target) } else { target };
-            self.after_ms(ms, Happening::DeviceHolds(Request { target: struck, ..request.clone() }));
-        }
-        self.after_ms(course.answer_after_ms, Happening::DeviceAnswers(request));
-    }
-
-    /// The host after that one, or the first.
-    fn beside(&self, host: HostId) -> HostId {
-        let next = self.hosts.keys().find(|&&other| other > host).or_else(|| self.hosts.keys().next());
-        next.copied().unwrap_or(host)
-    }
-
-    /// A device does what it was asked.
-    pub(super) fn device_holds(&mut self, request: &Request) {
-        let Some(host) = self.hosts.get_mut(&request.target) else {
-            return self.switch_remote(request.target, request.on);
-        };
-        match (request.reach, request.on) {
-            (Reach::Supplies, false) => host.supplies_off = host.supplies.clone(),
-            (Reach::Supplies, true) => host.supplies_off.clear(),
-            (Reach::Supply(supply), false) => {
-                host.supplies_off.insert(supply);
-            }
-            (Reach::Supply(supply), true) => {
-                host.supplies_off.remove(&supply);
-            }
-            (Reach::Board, false) => {
-                self.fenced_off(request.target);
-                return;
-            }
-            (Reach::Board, true) | (Reach::Watchdog, _) => {}
-        }
-        if request.on {
-            self.power_on(request.target);
-        } else if self.hosts.get(&request.target).is_some_and(|host| !host.supplied()) {
-            self.fenced_off(request.target);
-        }
-    }
-
-    fn fenced_off(&mut self, target: HostId) {
-        if self.power_off(target, "fenced") {
-            self.shot.push((target, self.now_ms()));
-            // Whatever becomes of the one who shot it: an operator finds it without power.
-            let ms = self.dice.within(OPERATOR_MS) + 60_000;
-            self.after_ms(ms, Happening::PowerOn(target));
-        }
-    }
-
-    /// A device answers.
-    pub(super) fn device_answers(&mut self, request: Request) {
-        match self.fences_still(request.fencing) {
-            None => {}
-            Some(false) => self.after_ms(HANGING_MS, Happening::DeviceAnswers(request)),
-            Some(true) => {
-                let now_ms = self.now_ms();
-                let fencer = self.fencings.get_mut(&request.fencing);
-                let step = fencer.map(|fencer| fencer.answered(request.done, now_ms));
-                self.fencing_steps(request.fencing, step);
-            }
-        }
-    }
-
-    /// The node that ordered a fencing is told how it ended.
-    fn fencing_told(&mut self, number: u64, fenced: bool) {
-        let Some(fencer) = self.fencings.get(&number).cloned() else { return };
-        let (start, target) = (&fencer.start, fencer.start.target);
-        if fenced && start.action != "on" {
-            let boot = self.hosts.get(&target).filter(|host| host.powered).map(|host| host.boot);
-            if boot.is_some() && boot == fencer.boot {
-                self.check_said_off(&fencer);
-            }
-            if self.still_counts(&fencer) && !self.remotes.contains_key(&target) {
-                if let Some(text) = no_fencing_storm(&self.causes, target, &fencer.asked) {
-                    self.violate(Invariant::NoFencingStorm, text);
-                }
-                self.causes.succeeded(target, fencer.asked.clone(), self.now_us);
-            }
-        } else if !fenced {
-            self.reach(Situation::FencingFailed);
-        }
-        let took_ms = self.now_ms() - fencer.asked_ms;
-        self.fence_answered(fencer.by, start, fenced, took_ms);
-    }
-
     /// A fencing by a watchdog is a wait and touches nothing: where the host has come back meanwhile, or the part that waited
     /// is gone, its end means nothing.
-    fn still_counts(&self, fencer: &Fencer) -> bool {
+    fn still_counts(&self, fencer: &InFlight) -> bool {
         let daemon = self.hosts.get(&fencer.by.host).and_then(|host| host.daemon.as_ref());
         let waits = |daemon: &Daemon| daemon.node.replica().fencings.contains_key(&fencer.start.id);
         self.options.configuration.how != Fencing::Watchdogs || daemon.is_some_and(waits)
@@ -292,7 +197,7 @@ impl World {
 
     /// A host that is said to be off has power, and has had it all the time. A watchdog ends only hosts that run
     /// something, and that have not come back; once one has, nobody asks for the answer any more.
-    fn check_said_off(&mut self, fencer: &Fencer) {
+    fn check_said_off(&mut self, fencer: &InFlight) {
         let (target, by) = (fencer.start.target, fencer.by);
         let mut running: Vec<String> = Vec::new();
         if self.options.configuration.how == Fencing::Watchdogs {
@@ -309,36 +214,5 @@ impl World {
         let runs = if running.is_empty() { "nothing".to_owned() } else { running.join(", ") };
         let text = format!("host{target} is said to be off and is not; it runs {runs}");
         self.violate(Invariant::OffIsOff, text);
-    }
-
-    fn fence_answered(&mut self, to: MemberId, start: &FenceStart, done: bool, took_ms: u64) {
-        let asking = self.hosts.get(&to.host).and_then(|host| host.daemon.as_ref());
-        let asking = asking.filter(|daemon| daemon.incarnation == to.incarnation);
-        let asks_still = asking.is_some();
-        let rejoined = asking.and_then(|daemon| daemon.node.membership().view.as_ref()).is_some_and(|view| {
-            let now = view.members.get(&start.target);
-            now.is_some() && now.copied() != start.target_incarnation
-        });
-        let text =
-            format!("{} of {} {}", start.action, start.target_uname, if done { "done" } else { "failed" });
-        self.note(None, format_args!("{} is told: {text}", uname(to.host.0)));
-        self.tell(format_args!("{} is told: {text}", uname(to.host.0)));
-        if asks_still && done && rejoined {
-            self.reach(Situation::FenceResultAfterTargetRejoined);
-        }
-        let outcome = if done {
-            Ok(ProofLevel::OffVerified)
-        } else {
-            Err("the device does not answer as it should".to_owned())
-        };
-        let result = FenceResult {
-            id: start.id.clone(),
-            outcome,
-            device: start.levels.iter().flatten().next().map(|device| device.id.clone()),
-            tried: Vec::new(),
-            took_ms,
-            wall_ms: self.now_of(to.host).wall_ms,
-        };
-        self.feed(to, Input::FenceEnded(Box::new(result)));
     }
 }

@@ -23,7 +23,6 @@ impl World {
         let incarnation = daemon.incarnation;
         self.note(Some(id), "daemon hangs");
         self.disturbed(id);
-        self.watchdog_looked_at(id);
         let now_us = self.now_us;
         self.causes.record(id, now_us, "its daemon hung");
         if let Some(ms) = for_ms {
@@ -63,7 +62,6 @@ impl World {
         let text = format!("daemon goes on, {} inputs have waited", waiting.len());
         self.note(Some(id), text);
         self.disturbed(id);
-        self.watchdog_looked_at(id);
         self.reach(Situation::DaemonHung);
         let member = MemberId { host: id, incarnation };
         // What came and went meanwhile, it learns only after the fencings that it had decided before and asks for now.
@@ -77,6 +75,8 @@ impl World {
             }
             self.feed(member, input);
         }
+        self.link_events(member);
+        self.connect(id, incarnation);
         self.drain(member);
     }
 }

@@ -1,11 +1,12 @@
 //! What stands on the agenda.
 
+use hafen_node::api::{CopyCommand, CopyResult};
 use hafen_protocol::client::Advice;
 use hafen_protocol::message::OperationResult;
 use hafen_protocol::view::RingId;
 use hafen_protocol::{HostId, Incarnation, MemberId};
 
-use super::fencing;
+use super::devices;
 
 /// What happens at some time. What concerns a run of a daemon, or a boot, names it, and is void after its end.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,14 +35,18 @@ pub(crate) enum Happening {
     ResultArrives(MemberId, Box<OperationResult>),
     /// A migration job that has outlived its agent ends.
     JobEnds(HostId, String, u64),
-    /// A recurring operation is due again.
-    Recurs(HostId, u64, u64),
-    /// The delay before a fencing is over.
-    FencingBegins(u64),
+    /// A search for foreign copies reads what runs.
+    CopyCheckReads(MemberId, CopyCommand),
+    /// Its result reaches the node.
+    CopyCheckEnds(MemberId, CopyResult),
+    /// An executor's timeout is due.
+    ExecutorWakes(HostId, u64),
+    /// A daemon handles what its executor has sent.
+    LinkEvents(MemberId),
     /// A fence device does what it was asked.
-    DeviceHolds(fencing::Request),
+    DeviceHolds(devices::Request),
     /// A fence device answers.
-    DeviceAnswers(fencing::Request),
+    DeviceAnswers(devices::Request),
     /// A host's watchdog resets it, unless it is fed.
     WatchdogExpires(HostId, u64),
     /// A host that lost quorum at that time must have stopped what it runs.

@@ -1,19 +1,48 @@
-//! Maintenance mode, in which hosts are stopped while their resources go on.
+//! Administration: maintenance mode, in which hosts are stopped while their resources go on, cleanups, and setting clocks.
 
 use hafen_node::Input;
-use hafen_protocol::client::{Edit, Request};
+use hafen_protocol::client::{Edit, FailuresOf, Request};
 use hafen_protocol::{HostId, MemberId};
 
 use super::{Happening, World, requests};
+use crate::configuration::uname;
 use crate::dice::{Dice, bounds};
 use crate::fault::FaultKind;
 use crate::host::Host;
 
 /// How often it is asked for until the cluster knows it, in milliseconds.
 const ASK_EVERY_MS: u64 = 5_000;
+/// The largest step of a clock, in milliseconds.
+const CLOCK_STEP_MS: u64 = 3_600_000;
 const MODE: &str = "maintenance-mode";
 
 impl World {
+    /// The administrator refreshes or cleans up a few resources, on one host or on all.
+    pub(super) fn refresh(&mut self, victim: HostId, dice: &mut Dice) {
+        let Some(member) = self.hosts.get(&victim).and_then(Host::member) else { return };
+        for _ in 0..dice.within(bounds(1, 3)) {
+            let resource = self.options.configuration.cleaned_up(dice);
+            let (host, failures) =
+                (dice.chance(500).then(|| uname(victim.0)), dice.chance(250).then_some(FailuresOf::All));
+            let text = format!("{resource} is cleaned up on {}", host.as_deref().unwrap_or("all hosts"));
+            self.note(Some(victim), &text);
+            self.tell_about(&resource, text);
+            let request = requests::CLEANUPS + self.agenda_counter;
+            self.agenda_counter += 1;
+            self.feed(member, Input::Client { request, body: Request::Cleanup { resource, host, failures } });
+        }
+    }
+
+    /// A host's wall clock is set.
+    pub(super) fn step_clock(&mut self, victim: HostId, dice: &mut Dice) {
+        let Some(host) = self.hosts.get_mut(&victim) else { return };
+        host.ahead_ms = dice.within(bounds(0, 2 * CLOCK_STEP_MS)).cast_signed() - CLOCK_STEP_MS.cast_signed();
+        let text =
+            format!("the clock of host{victim} is set to {:+} s from the true time", host.ahead_ms / 1_000);
+        self.note(Some(victim), &text);
+        self.tell(text);
+    }
+
     /// The administrator switches it on, and stops a host a little later. Its daemon may be back before the mode ends, or after.
     pub(super) fn begin_maintenance(&mut self, victim: HostId, dice: &mut Dice) {
         let Some(member) = self.hosts.get(&victim).and_then(Host::member) else { return };

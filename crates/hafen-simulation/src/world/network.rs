@@ -196,7 +196,9 @@ impl World {
         if let Some(before) = &before {
             self.count_interruption(to.host, before);
             for member in before.member_ids().filter(|member| !view.contains(*member)) {
-                let now_us = self.now_us;
+                // A loss that is delivered right after an order came after it.
+                let follows_order = self.fencings_in_flight().any(|one| one.asked.us == self.now_us);
+                let now_us = self.now_us + u64::from(follows_order);
                 self.causes.record(
                     member.host,
                     now_us,
@@ -204,8 +206,11 @@ impl World {
                 );
             }
         }
-        let host = self.hosts.get_mut(&to.host);
-        let Some(daemon) = host.and_then(|host| host.daemon_mut(to.incarnation)) else { return };
+        let Some(host) = self.hosts.get_mut(&to.host) else { return };
+        if view.member_ids().any(|member| before.as_ref().is_none_or(|before| !before.contains(member))) {
+            host.joined_us = self.now_us;
+        }
+        let Some(daemon) = host.daemon_mut(to.incarnation) else { return };
         daemon.view = Some(view.clone());
         daemon.term_was_open = false;
         daemon.held_back = None;

@@ -203,19 +203,10 @@ impl World {
                 continue;
             }
             let conduct = self.devices.conduct;
-            let reach = Reach::of(&check.device);
+            let reach = Reach::of(&check.device.agent, &check.device.parameters);
             let behaves = conduct.boards_only && reach != Some(Reach::Board);
             let silent = !behaves && self.operator_dice.chance((conduct.fails + conduct.hangs).min(999));
-            let host = self.hosts.get(&id);
-            let power = match reach {
-                Some(Reach::Supplies) => host.map(|host| host.supplied()),
-                Some(Reach::Supply(supply)) => {
-                    host.map(|host| !host.cut && !host.supplies_off.contains(&supply))
-                }
-                Some(Reach::Board) => host.filter(|host| host.supplied()).map(|host| host.powered),
-                Some(Reach::Watchdog) | None => None,
-            };
-            let power = power.filter(|_| !silent);
+            let power = reach.filter(|_| !silent).and_then(|reach| self.has_power(reach, id));
             checks.push(FenceCheck {
                 device: check.device.id,
                 target: Some(name.clone()),

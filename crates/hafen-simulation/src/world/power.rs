@@ -7,7 +7,6 @@ use crate::executor::Executor;
 use crate::host::Host;
 use crate::options::BOOT_MS;
 use crate::situations::Situation;
-use crate::watchdog::Watchdog;
 
 impl World {
     /// A host loses its mains: what is in it is dead too.
@@ -75,7 +74,7 @@ impl World {
             // Without fencing what failed to stop is blocked for good, on all hosts.
             host.stop_failed &= !self.options.configuration.fencing;
             host.disturbed_us = now_us;
-            host.watchdog = Watchdog::default();
+            host.reset_at_us = None;
             host.booted = false;
             host.returns_after_ms = None;
             host.remembered = None;

@@ -123,9 +123,11 @@ impl World {
             return;
         }
         let configuration = &self.options.configuration;
-        let watched = configuration.how == Fencing::Watchdogs && host.watchdog.is_armed();
+        let watched = configuration.how == Fencing::Watchdogs && host.reset_at_us.is_some();
         if !watched {
-            if !configuration.stops || self.hosts.values().any(|host| host.stop_failed) {
+            if matches!(configuration.policy, "freeze" | "ignore")
+                || self.hosts.values().any(|host| host.stop_failed)
+            {
                 return;
             }
             // What kept it from stopping gives it as much time again.

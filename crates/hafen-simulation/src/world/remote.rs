@@ -36,6 +36,12 @@ pub(super) struct Remote {
     session: Option<String>,
 }
 
+impl Remote {
+    pub(super) fn has_power(&self) -> bool {
+        self.listens_from_ms.is_some()
+    }
+}
+
 /// The nodes of a run that has them.
 pub(super) fn nodes(kind: Kind) -> BTreeMap<HostId, Remote> {
     let node = |(name, machine)| {

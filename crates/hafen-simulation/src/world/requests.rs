@@ -12,3 +12,5 @@ pub(super) const WORD: u64 = u64::MAX - 4;
 pub(super) const LEAVE_FOR_GOOD: u64 = u64::MAX - 5;
 /// To switch maintenance mode on or off; nobody waits for its answer.
 pub(super) const MODE: u64 = u64::MAX - 6;
+/// Cleanups are numbered from here; nobody waits for their answers.
+pub(super) const CLEANUPS: u64 = 1 << 61;

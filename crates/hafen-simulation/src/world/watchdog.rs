@@ -1,5 +1,7 @@
-//! Watchdogs: what changes whether they are fed, and hosts that they reset.
+//! Watchdog devices, which the executor's real rules arm, feed and disarm.
 
+use hafen_engine::engine::Input;
+use hafen_engine::watchdog::{Done, Order};
 use hafen_protocol::HostId;
 
 use super::{Happening, World};
@@ -11,43 +13,41 @@ use crate::situations::Situation;
 const RESET_MS: Bounds = bounds(500, 3_000);
 
 impl World {
-    /// A daemon said whether its host's watchdog may be fed.
-    pub(super) fn watchdog_reported(&mut self, id: HostId, feed: bool, timeout_ms: u64) {
-        let now_us = self.now_us;
-        let works = self.mutant != Some(Mutant::WatchdogIsNotArmed);
-        if let Some(host) = self.hosts.get_mut(&id) {
-            if works && timeout_ms > 0 && !host.watchdog.is_armed() {
-                // Before anything begins or arrives here.
-                host.watchdog.arm(timeout_ms * 1_000);
-            }
-            host.watchdog.report(feed, now_us);
-            if let Some(daemon) = &mut host.daemon {
-                daemon.reports = true;
-            }
-        }
-        self.watchdog_looked_at(id);
-    }
-
-    /// Something changed that decides whether the watchdog is fed.
-    pub(super) fn watchdog_looked_at(&mut self, id: HostId) {
-        let now_us = self.now_us;
-        let patience_us = self.options.daemon_restart_timeout_ms * 1_000;
+    /// Carries out what is due for a host's watchdog.
+    pub(super) fn tend_watchdog(&mut self, id: HostId) {
+        let (now, now_us) = (self.executor_now(id), self.now_us);
         let Some(host) = self.hosts.get_mut(&id) else { return };
-        let reports =
-            host.daemon.as_ref().is_some_and(|daemon| daemon.connected && daemon.reports && !daemon.hangs);
-        host.watchdog.look(reports, host.executor.alive, now_us);
-        let boot = host.boot;
-        if let Some(at_us) = host.watchdog.expires(patience_us) {
-            self.after_us(at_us.saturating_sub(now_us), Happening::WatchdogExpires(id, boot));
+        let (feeding, boot, was_armed) = (&mut host.executor.feeding, host.boot, host.reset_at_us.is_some());
+        while let Some(order) = feeding.next(now.monotonic_ms) {
+            let done = match order {
+                Order::Arm(wish) => Done::Armed(Some(wish.timeout_ms)),
+                Order::Feed => Done::Fed,
+                Order::Disarm => Done::Stopped,
+            };
+            feeding.plan.done(order, Ok(done), now.monotonic_ms);
+            let timeout_ms =
+                feeding.plan.timeout_ms().filter(|_| self.mutant != Some(Mutant::WatchdogIsNotArmed));
+            host.reset_at_us = timeout_ms.map(|ms| now_us + ms * 1_000);
+        }
+        let refusal = feeding.refusal();
+        if refusal != host.executor.refusal {
+            host.executor.refusal.clone_from(&refusal);
+            host.executor.engine.handle(now, Input::StartsRefused(refusal));
+        }
+        if let Some(at_us) = host.reset_at_us.filter(|_| !was_armed) {
+            self.after_us(at_us - now_us, Happening::WatchdogExpires(id, boot));
         }
     }
 
-    /// A watchdog resets its host, if it was not fed since.
+    /// A watchdog resets its host, unless it was fed since.
     pub(super) fn watchdog_expires(&mut self, id: HostId, boot: u64) {
-        let patience_us = self.options.daemon_restart_timeout_ms * 1_000;
-        let Some(host) = self.hosts.get(&id).filter(|host| host.powered && host.boot == boot) else { return };
-        if host.watchdog.expires(patience_us).is_none_or(|at_us| at_us > self.now_us) {
+        let Some(at_us) =
+            self.hosts.get(&id).filter(|host| host.boot == boot).and_then(|host| host.reset_at_us)
+        else {
             return;
+        };
+        if at_us > self.now_us {
+            return self.after_us(at_us - self.now_us, Happening::WatchdogExpires(id, boot));
         }
         self.reach(Situation::WatchdogReset);
         self.power_off(id, "its watchdog resets it");

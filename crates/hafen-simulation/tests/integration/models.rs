@@ -6,7 +6,6 @@ use hafen_protocol::HostId;
 use hafen_protocol::message::Execute;
 use hafen_simulation::agents::{Agents, Answer, Conduct, Course};
 use hafen_simulation::dice::{Dice, bounds};
-use hafen_simulation::executor::{Executor, Next};
 use hafen_simulation::invariants::at_most_one_active::at_most_one_active;
 use hafen_simulation::invariants::no_fencing_storm::{Asked, Causes, no_fencing_storm};
 
@@ -29,65 +28,7 @@ fn order(host: u32, task: &str, interval_ms: u64, key: &str) -> Execute {
     }
 }
 
-fn executor() -> Executor {
-    let mut executor = Executor::default();
-    executor.alive = true;
-    executor
-}
-
 const HONEST: Course = Course { holds_after_ms: Some(1), ends_after_ms: 2, answer: Answer::Truth };
-
-fn begin(executor: &mut Executor, order: Execute) -> u64 {
-    let Some(Next::Begin(order)) = executor.run(order) else { panic!("it begins at once") };
-    executor.begun(order, HONEST, 0)
-}
-
-#[test]
-fn an_order_is_not_run_twice() {
-    let mut executor = executor();
-    begin(&mut executor, order(1, "start", 0, "1:1:0:u"));
-    assert_eq!(executor.run(order(1, "start", 0, "1:1:0:u")), None);
-}
-
-#[test]
-fn operations_of_a_resource_wait_for_each_other() {
-    let mut executor = executor();
-    let first = begin(&mut executor, order(1, "start", 0, "1:1:0:u"));
-    assert_eq!(executor.run(order(1, "stop", 0, "2:1:0:u")), None);
-    let (result, next) = executor.ended(first, (0, 0), (1, 2));
-    assert_eq!(result.map(|result| result.sequence), Some(1));
-    assert!(matches!(next.as_slice(), [Next::Begin(order)] if order.task == "stop"));
-}
-
-#[test]
-fn a_recurring_operation_reports_only_changes() {
-    let mut executor = executor();
-    let first = begin(&mut executor, order(1, "monitor", 10_000, "3:1:0:u"));
-    let (result, next) = executor.ended(first, (0, 0), (1, 2));
-    assert!(result.is_some());
-    let [Next::Again(10_000, generation)] = next.as_slice() else { panic!("it comes again") };
-    let Some(Next::Begin(again)) = executor.again(*generation) else { panic!("it begins") };
-    let second = executor.begun(again, HONEST, 10);
-    assert_eq!(executor.ended(second, (0, 0), (3, 4)).0, None);
-}
-
-#[test]
-fn a_new_executor_fails_what_it_finds_under_way_and_keeps_results() {
-    let mut executor = executor();
-    let first = begin(&mut executor, order(1, "start", 0, "1:1:0:u"));
-    executor.ended(first, (0, 0), (1, 2));
-    begin(&mut executor, order(1, "stop", 0, "2:1:0:u"));
-    executor.kill();
-    assert_eq!(executor.run(order(1, "start", 0, "9:1:0:u")), None, "a dead executor runs nothing");
-    let failed = executor.recover(100);
-    assert_eq!(failed.len(), 1);
-    let (accepted, results, recovered) = executor.connect();
-    assert!(accepted.is_empty() && recovered);
-    let statuses: Vec<_> = results.iter().map(|result| (result.order.task.as_str(), result.rc)).collect();
-    assert_eq!(statuses, [("start", 0), ("stop", 1)]);
-    executor.acknowledge(1);
-    assert_eq!(executor.unacknowledged(), 1);
-}
 
 #[test]
 fn a_migration_moves_what_runs_and_nothing_where_the_target_is_out_of_reach() {

@@ -3,7 +3,8 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::*;
-use crate::watchdog::{Done, Order, Plan};
+use crate::watchdog::{Done, Order};
+use hafen_engine::watchdog::Plan;
 
 const UNSUPPORTED: i32 = 95;
 const NO_IOCTL: i32 = 25;

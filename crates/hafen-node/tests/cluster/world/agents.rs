@@ -167,6 +167,7 @@ impl World {
             ended_wall_ms: now.wall_ms,
             queue_time_ms: 0,
             restart_parameters: self.agents.restart_parameters.clone(),
+            identity: None,
             sequence: state.sequence,
             order,
         };

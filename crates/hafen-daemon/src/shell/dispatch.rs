@@ -1,0 +1,85 @@
+//! Connects the dispatcher to the node, the executor and clients.
+
+use hafen_protocol::client::Failure;
+
+use super::*;
+
+impl Shell {
+    /// Carries out the dispatcher's outputs, and sends its requests. False: the executor's queue has no room for all of them.
+    pub(super) fn dispatch(&mut self) -> bool {
+        while let Some(output) = self.dispatcher.poll_output() {
+            match output {
+                hafen_dispatch::Output::Node(input) => self.feed(input),
+                hafen_dispatch::Output::Event { kind, subject, text, cause } => {
+                    self.event(kind, &subject, text, &cause)
+                }
+                hafen_dispatch::Output::Drilled(request, checks) => {
+                    if let Some(checks) = self.devices_read(request, checks) {
+                        self.reply(request, Reply::FenceDrill { checks });
+                    }
+                }
+            }
+        }
+        while let Ok(place) = self.link.orders.try_reserve()
+            && let Some((connection, request)) = self.dispatcher.poll_request()
+        {
+            place.send(executor::Order { connection, request });
+        }
+        !self.dispatcher.has_requests()
+    }
+
+    pub(super) fn executor_event(&mut self, event: LinkEvent) {
+        self.dispatcher.handle_link(&self.node, clock::now(), event);
+        self.dispatch();
+        if let Some((engine, member)) = self.engine.take_if(|_| self.dispatcher.is_connected()) {
+            match engine.open(member) {
+                Ok(bus) => self.bus = Some(bus),
+                Err(error) => self.exit = Some(format!("the bus cannot be opened: {error}")),
+            }
+        }
+    }
+
+    /// The daemon ends for good: where nothing runs here any more, the host may live on without it.
+    pub(super) async fn release_watchdog(&mut self) {
+        if self.dispatcher.release_watchdog(&self.node) {
+            self.dispatch();
+            // Until the executor has heard it; where it does not, the host is reset, which harms nobody.
+            tokio::time::sleep(RELEASE_PAUSE).await;
+        }
+    }
+
+    /// A client wants to know whether the devices would work. A real drill is a fencing that an operator asks for.
+    pub(super) fn drill(&mut self, request: u64, host: Option<String>, real: bool) {
+        let known = |name: &str| self.node.replica().node_by_name(name).is_some();
+        let failure = match &host {
+            Some(name) if !known(name) => {
+                Some(("not-found", format!("there is no host {name}"), "see `hafen status`"))
+            }
+            None if real => {
+                Some(("invalid", "a real drill needs a host".to_owned(), "name the host to fence"))
+            }
+            _ if !self.dispatcher.is_connected() => Some((
+                "no-executor",
+                "there is no executor to run fence agents".to_owned(),
+                "try again in a moment",
+            )),
+            _ => None,
+        };
+        if let Some((kind, message, mend)) = failure {
+            let failure = Failure { kind: kind.to_owned(), message, mend: mend.to_owned() };
+            return self.reply(request, Reply::Failed(failure));
+        }
+        if let (Some(host), true) = (&host, real) {
+            let body = Request::Fence {
+                host: host.clone(),
+                action: "reboot".to_owned(),
+                origin: "a fence drill".to_owned(),
+            };
+            return self.feed(Input::Client { request, body });
+        }
+        if let Err(message) = self.dispatcher.drill(&self.node, request, host.as_deref()) {
+            let mend = "wait until they have ended".to_owned();
+            self.reply(request, Reply::Failed(Failure { kind: "busy".to_owned(), message, mend }));
+        }
+    }
+}

@@ -1,0 +1,187 @@
+//! Turns the node's orders into the executor's operations, and its results back.
+
+use std::collections::BTreeMap;
+
+use hafen_engine::name::REMOTE_CALL;
+use hafen_engine::outcome::last_line;
+use hafen_engine::{AgentName, wire};
+use hafen_protocol::message::{Execute, OUTPUT_BYTES_MAXIMUM, OperationResult};
+use hafen_protocol::ownership::IDENTITY_LINE;
+use hafen_protocol::remote::{ORDER, STATUS_LINE};
+
+/// No more is told of a line that an agent did not mark as its reason.
+const REASON_CHARACTERS_MAXIMUM: usize = 200;
+/// What stands for an agent of a class that is not run here: it is installed nowhere, so that every operation of it ends
+/// with "not installed" instead of never.
+const UNSUPPORTED_AGENT: &str = "class-not-supported";
+
+/// A call to a remote node keeps its own time, and is given so much more to tell how it ended, in milliseconds.
+const CALL_MARGIN_MS: u64 = 15_000;
+
+/// Whether an order is for a remote node, or for the connection to one.
+pub(crate) fn calls_a_node(order: &Execute) -> bool {
+    order.place.is_some() || order.is_of_connection()
+}
+
+/// The `op-status` of an operation: on a remote node, the one that the call tells.
+fn op_status(order: &Execute, end: &wire::End) -> i32 {
+    let told = end.stdout.trim().strip_prefix(STATUS_LINE).and_then(|status| status.parse().ok());
+    told.filter(|_| order.place.is_some()).unwrap_or(end.op_status.code().into())
+}
+
+/// An order as the executor takes it. The order itself travels along and comes back with the result.
+///
+/// # Errors
+/// When the agent's name is none, in a sentence.
+pub fn to_operation(order: &Execute) -> Result<wire::Operation, String> {
+    let (mut meta, mut timeout_ms) = (order.meta.clone(), order.timeout_ms);
+    let named = if calls_a_node(order) {
+        let bare = Execute { parameters: BTreeMap::new(), ..order.clone() };
+        meta = BTreeMap::from([(
+            ORDER.to_owned(),
+            serde_json::to_string(&bare).map_err(|error| error.to_string())?,
+        )]);
+        timeout_ms = timeout_ms.saturating_add(CALL_MARGIN_MS);
+        AgentName::new("ocf", Some("hafen"), REMOTE_CALL).ok()
+    } else {
+        AgentName::new(&order.class, order.provider.as_deref(), &order.agent).ok()
+    };
+    let refuses = || AgentName::new("ocf", Some("hafen"), UNSUPPORTED_AGENT);
+    let agent = named.map_or_else(refuses, Ok).map_err(|error| error.to_string())?;
+    Ok(wire::Operation {
+        resource: order.executor_name(),
+        agent,
+        task: order.task.clone(),
+        interval_ms: order.interval_ms,
+        timeout_ms,
+        start_delay_ms: 0,
+        parameters: order.parameters.clone(),
+        meta,
+        transition_key: order.transition_key.clone(),
+        user_data: serde_json::to_string(order).map_err(|error| error.to_string())?,
+    })
+}
+
+/// The order that an operation was made from.
+pub fn to_order(operation: &wire::Operation) -> Option<Execute> {
+    serde_json::from_str(&operation.user_data).ok()
+}
+
+pub(crate) fn accepted_order(known: wire::KnownOperation) -> Option<Execute> {
+    match known {
+        wire::KnownOperation::Queued { operation, .. }
+        | wire::KnownOperation::Running { operation, .. }
+        | wire::KnownOperation::Recurring { operation, .. } => to_order(&operation),
+        _ => None,
+    }
+}
+
+/// The end of what an agent wrote, from the beginning of a line on where there is one.
+fn ending(text: &str) -> String {
+    let text = text.trim_end();
+    let least = text.len().saturating_sub(OUTPUT_BYTES_MAXIMUM);
+    let cut = (least..=text.len()).find(|cut| text.is_char_boundary(*cut)).unwrap_or(text.len());
+    let rest = text.get(cut..).unwrap_or_default();
+    let whole_lines = rest.split_once('\n').map(|(_, whole)| whole).filter(|_| cut > 0);
+    whole_lines.unwrap_or(rest).to_owned()
+}
+
+/// Why an operation failed: what its agent gives as the reason, or else the last that it wrote.
+fn reason(expected_rc: Option<i32>, end: &wire::End) -> String {
+    let marked = end.exit_reason.clone().filter(|reason| !reason.is_empty());
+    // An agent that finds something, or finds nothing where it looks for the first time, has not failed.
+    let has_failed = end.rc.0 != 0 && expected_rc != Some(end.rc.0.into());
+    let written = || last_line(&end.stderr).filter(|_| has_failed).map(|line| shortened(&line));
+    marked.or_else(written).unwrap_or_default()
+}
+
+/// The UUID that a VM's agent has reported.
+fn identity(stdout: &str) -> Option<String> {
+    let uuid = stdout.lines().find_map(|line| line.strip_prefix(IDENTITY_LINE))?;
+    (uuid.len() == 32 && uuid.bytes().all(|digit| digit.is_ascii_hexdigit()))
+        .then(|| uuid.to_ascii_lowercase())
+}
+
+fn shortened(line: &str) -> String {
+    match line.char_indices().nth(REASON_CHARACTERS_MAXIMUM) {
+        Some((cut, _)) => format!("{}…", line.get(..cut).unwrap_or_default()),
+        None => line.to_owned(),
+    }
+}
+
+/// A result as the node takes it.
+pub fn to_result(result: &wire::AgentResult) -> Option<OperationResult> {
+    let order = to_order(&result.operation)?;
+    let started_wall_ms = result.end.started_at_seconds.saturating_mul(1000);
+    let failed = result.end.rc.0 != 0 || result.end.op_status.code() != 0;
+    Some(OperationResult {
+        rc: result.end.rc.0.into(),
+        op_status: op_status(&order, &result.end),
+        exit_reason: reason(order.expected_rc(), &result.end),
+        order,
+        output: if failed { ending(&result.end.stderr) } else { String::new() },
+        started_wall_ms,
+        ended_wall_ms: started_wall_ms.saturating_add(result.end.exec_time_ms),
+        queue_time_ms: result.queue_time_ms,
+        restart_parameters: None,
+        identity: identity(&result.end.stdout),
+        sequence: result.sequence,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use hafen_engine::{OcfExitCode, OpStatus};
+
+    use super::*;
+
+    #[test]
+    fn what_is_ordered_on_another_node_never_runs_on_the_host() {
+        let order = |place: &str| -> Execute {
+            serde_json::from_str(&format!(
+                r#"{{"host":1,{place}"resource":"vm1","class":"ocf","provider":"hafen","type":"qemu","task":"start","interval_ms":0,
+                "timeout_ms":1,"operation_key":"vm1_start_0","transition_key":"1:1:0:uuid","parameters":{{}},"meta":{{}},
+                "ordered_at":0}}"#
+            ))
+            .expect("an order")
+        };
+        let agent = |place| to_operation(&order(place)).expect("an operation").agent.kind;
+        assert_eq!(agent(""), "qemu");
+        assert_eq!(agent(r#""place":"remote1","#), REMOTE_CALL);
+    }
+
+    #[test]
+    fn the_last_line_of_an_agent_without_a_reason_is_the_reason() {
+        let end = |rc, exit_reason: Option<&str>, stderr: &str| wire::End {
+            rc: OcfExitCode(rc),
+            op_status: OpStatus::Done,
+            exit_reason: exit_reason.map(str::to_owned),
+            stdout: String::new(),
+            stderr: stderr.to_owned(),
+            started_at_seconds: 0,
+            exec_time_ms: 0,
+        };
+        let stderr = "noise\ncannot open disk7\n\n";
+        assert_eq!(reason(Some(0), &end(1, None, stderr)), "cannot open disk7");
+        assert_eq!(reason(Some(0), &end(1, Some("no disk"), stderr)), "no disk");
+        assert_eq!(reason(Some(7), &end(7, None, stderr)), "", "nothing was there, as expected");
+        assert_eq!(reason(Some(7), &end(0, None, stderr)), "", "something was there");
+        let long = reason(Some(0), &end(1, None, &"ä".repeat(300)));
+        assert_eq!(long.chars().count(), REASON_CHARACTERS_MAXIMUM + 1);
+    }
+
+    #[test]
+    fn of_what_an_agent_wrote_the_end_is_kept_in_whole_lines() {
+        assert_eq!(ending("one\ntwo\n"), "one\ntwo");
+        assert_eq!(ending(""), "");
+        let long = format!("{}\nthe cause\n", "ä".repeat(OUTPUT_BYTES_MAXIMUM));
+        assert_eq!(ending(&long), "the cause");
+        let one_line = "ä".repeat(OUTPUT_BYTES_MAXIMUM);
+        assert_eq!(
+            ending(&one_line).len(),
+            OUTPUT_BYTES_MAXIMUM,
+            "without a line's beginning as much as fits"
+        );
+        assert!(ending(&format!("x{one_line}")).len() <= OUTPUT_BYTES_MAXIMUM);
+    }
+}

@@ -1,0 +1,39 @@
+//! Lists Xen's domains, and pauses a copy that the cluster did not start.
+
+use hafen_vm::{DomainId, VmCopy};
+
+use super::guest::{State, base_name};
+use super::notes::{Note, Notes};
+use super::xl::{Xl, is_no_xen_host};
+use crate::deadline::Deadline;
+
+/// The domain that the agent last took for this resource.
+pub(crate) fn noted(resource: &str) -> Option<DomainId> {
+    Notes::of(resource).read(Note::Name).map(|name| DomainId { name, uuid: None })
+}
+
+/// The domains that can still run, including those of libvirt.
+pub(crate) fn domains(deadline: Deadline) -> Result<Vec<(DomainId, VmCopy)>, String> {
+    if is_no_xen_host() {
+        return Ok(Vec::new());
+    }
+    let living = Xl { deadline }.guests()?.into_iter().filter(|domain| State::of(domain) != State::Ended);
+    let listed = living.map(|domain| {
+        let name = base_name(&domain.name).to_owned();
+        let copy = VmCopy {
+            instance: domain.id.into(),
+            is_running: State::of(&domain) == State::Running && !domain.is_paused(),
+            is_migrating: name != domain.name,
+            started: None,
+        };
+        (DomainId { name, uuid: None }, copy)
+    });
+    Ok(listed.collect())
+}
+
+/// Pauses a domain. The note keeps later probes from reporting it as running.
+pub(crate) fn pause(resource: &str, domain_id: u64, deadline: Deadline) -> Result<(), String> {
+    let id = domain_id.to_string();
+    Notes::of(resource).try_write(Note::Foreign, &id);
+    Ok(Xl { deadline }.run("pause", &[&id]).map(drop)?)
+}

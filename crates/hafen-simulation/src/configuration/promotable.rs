@@ -1,0 +1,53 @@
+//! A promotable clone in a simulated cluster, as a replicated SAN has one.
+
+use super::{Configuration, primitive, uname};
+use crate::agents::promoted;
+use crate::dice::Dice;
+
+/// The clone's primitive.
+const CLONED: &str = "disk";
+/// A resource that runs where the clone is promoted.
+const FOLLOWER: &str = "target";
+
+impl Configuration {
+    /// Adds the clone and its follower, and draws any `no-quorum-policy`.
+    pub fn use_promotable_clone(&mut self, hosts: u32, dice: &mut Dice) {
+        let expires = [("failure-timeout", "60s".to_owned())];
+        let monitor = format!(
+            r#"<op id="{CLONED}-promoted" name="monitor" interval="4s" timeout="10s" role="Promoted"/></operations>"#
+        );
+        let cloned = primitive(CLONED, &expires, dice).replace("</operations>", &monitor);
+        let (notify, follower) = (dice.chance(300), primitive(FOLLOWER, &expires, dice));
+        let resources = format!(
+            r#"<clone id="disks"><meta_attributes id="disks-meta"><nvpair id="disks-promotable" name="promotable" value="true"/>
+            <nvpair id="disks-notify" name="notify" value="{notify}"/></meta_attributes>{cloned}</clone>{follower}"#
+        );
+        let constraints = format!(
+            r#"<rsc_colocation id="follows" rsc="{FOLLOWER}" with-rsc="disks" with-rsc-role="Promoted" score="INFINITY"/>
+            <rsc_order id="waits" first="disks" first-action="promote" then="{FOLLOWER}" then-action="start"/>"#
+        );
+        self.add(String::new(), resources, constraints);
+        for host in 1..=hosts {
+            let node = format!(r#"<node id="{host}" uname="{}""#, uname(host));
+            let score = format!(
+                r#"{node}><instance_attributes id="nodes-{host}"><nvpair id="nodes-{host}-score" name="master-{CLONED}" value="10"/>
+                </instance_attributes></node>"#
+            );
+            self.xml = self.xml.replace(&format!("{node}/>"), &score);
+        }
+        self.exclusive.extend([promoted(CLONED), FOLLOWER.to_owned()]);
+        self.movable.push(FOLLOWER.to_owned());
+        let policy = dice.pick(&["stop", "freeze", "ignore", "demote", "suicide"]).copied().unwrap_or("stop");
+
+        let property = |value| format!(r#"name="no-quorum-policy" value="{value}""#);
+        self.xml = self.xml.replace(&property(self.policy), &property(policy));
+        self.policy = policy;
+    }
+
+    /// The resources that an administrator cleans up. The clone is among them as often as all others together.
+    pub fn cleaned_up(&self, dice: &mut Dice) -> String {
+        let names: Vec<&String> = self.exclusive.iter().filter(|name| **name != promoted(CLONED)).collect();
+        let other = dice.pick(&names).copied().filter(|_| dice.chance(500));
+        other.map_or(CLONED, String::as_str).to_owned()
+    }
+}

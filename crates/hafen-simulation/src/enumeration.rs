@@ -1,0 +1,431 @@
+//! All states of the ownership ledger for three hosts with up to two resources, under a planner that may order anything at any time.
+//!
+//! Agents succeed, fail before their effect, or fail after it. Results arrive late. Hosts are refreshed, lost, fenced and booted,
+//! and a lost host starts what it likes. No reachable state may have two copies.
+
+#![allow(clippy::disallowed_types, reason = "the hash tables are never iterated")]
+
+use std::collections::{BTreeMap, VecDeque};
+
+use foldhash::{HashMap, HashSet};
+use hafen_ownership::{Act, Claims, Evidence, LostSites, Operation, Role, Rule, Site, Standing, admit};
+
+const NAMES: [&str; 2] = ["a", "b"];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+enum Task {
+    Start,
+    Stop,
+    Probe,
+    Promote,
+    Demote,
+    /// Migrates to the host so many places further on.
+    Send(usize),
+    Receive,
+    Resume,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+enum Real {
+    Stopped,
+    Paused,
+    Running,
+    Promoted,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+enum Phase {
+    Queued,
+    Failed,
+    /// With the state that it left.
+    Succeeded(Real),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+struct Job {
+    name: usize,
+    task: Task,
+    phase: Phase,
+}
+
+impl Operation for Job {
+    fn resource(&self) -> &str {
+        NAMES[self.name]
+    }
+
+    fn id(&self) -> &str {
+        match self.task {
+            Task::Start => "start",
+            Task::Stop => "stop",
+            Task::Probe => "probe",
+            Task::Promote => "promote",
+            Task::Demote => "demote",
+            Task::Send(_) => "send",
+            Task::Receive => "receive",
+            Task::Resume => "resume",
+        }
+    }
+
+    fn act(&self) -> Option<Act> {
+        Some(match self.task {
+            Task::Start => Act::Start,
+            Task::Promote => Act::Promote,
+            Task::Send(_) => Act::Send,
+            Task::Receive => Act::Receive,
+            Task::Resume => Act::Resume,
+            Task::Stop | Task::Probe | Task::Demote => Act::Check,
+        })
+    }
+}
+
+impl Job {
+    fn evidence(self) -> Option<Evidence> {
+        match (self.task, self.phase) {
+            (Task::Stop | Task::Probe, Phase::Failed) => Some(Evidence::Inconclusive),
+            (Task::Demote, Phase::Succeeded(_)) => Some(Evidence::Demoted),
+            (_, Phase::Succeeded(Real::Stopped)) => Some(Evidence::Stopped),
+            (Task::Probe, Phase::Succeeded(Real::Promoted)) => Some(Evidence::Promoted),
+            (Task::Probe, Phase::Succeeded(_)) => Some(Evidence::Unpromoted),
+            _ => None,
+        }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Host {
+    real: [Real; 2],
+    claims: Claims,
+    standing: Standing,
+    jobs: Vec<Job>,
+}
+
+/// Each host by its number in `Model::hosts`.
+type State = [u32; 3];
+/// The number of a host that is off.
+const OFF: u32 = 0;
+
+/// What the resources are.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    /// The resources are names of one VM, which migrates.
+    OneVm,
+    /// A clone, of which one instance may be promoted.
+    Promotable,
+    /// The resources are instances of a unique clone. All run from the boot on, and one may be promoted.
+    UniqueClone,
+}
+
+/// A change of one host whose result is remembered.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Change {
+    Ordered(Job),
+    Expects(usize),
+    Arrived,
+    Sent(Phase),
+    Reported,
+    ActsAlone,
+}
+
+/// The hosts' states that were found so far.
+pub struct Model {
+    kind: Kind,
+    names: usize,
+    /// Operations in flight in the whole cluster, at most.
+    in_flight: usize,
+    lost: LostSites,
+    hosts: Vec<Host>,
+    numbers: BTreeMap<Host, u32>,
+    /// The successors of a host by the steps that concern no other host.
+    local: HashMap<u32, Vec<u32>>,
+    changes: HashMap<(u32, Change), u32>,
+}
+
+impl Model {
+    /// A model with so many resources, and so many operations in flight at most.
+    pub fn new(kind: Kind, names: usize, in_flight: usize, lost: LostSites) -> Model {
+        Model {
+            kind,
+            names,
+            in_flight,
+            lost,
+            hosts: Vec::new(),
+            numbers: BTreeMap::new(),
+            local: HashMap::default(),
+            changes: HashMap::default(),
+        }
+    }
+
+    fn number(&mut self, host: Host) -> u32 {
+        *self.numbers.entry(host).or_insert_with_key(|host| {
+            self.hosts.push(host.clone());
+            u32::try_from(self.hosts.len() - 1).expect("few hosts")
+        })
+    }
+
+    fn host(&self, number: u32) -> &Host {
+        &self.hosts[number as usize]
+    }
+
+    fn booted(&self, standing: Standing) -> Host {
+        let mut claims = Claims::default();
+        if self.kind == Kind::OneVm {
+            NAMES[..self.names].iter().for_each(|name| claims.identify(name, "uuid".to_owned()));
+        }
+        let runs = self.kind == Kind::UniqueClone && standing != Standing::Off;
+        NAMES.iter().filter(|_| runs).for_each(|name| claims.observe(name, Evidence::Present));
+        Host {
+            real: [if runs { Real::Running } else { Real::Stopped }; 2],
+            claims,
+            standing,
+            jobs: Vec::new(),
+        }
+    }
+
+    /// The state that must not exist twice, and the role of its claim.
+    fn exclusive(&self) -> (Real, Role) {
+        if self.kind == Kind::OneVm {
+            (Real::Running, Role::Started)
+        } else {
+            (Real::Promoted, Role::Promoted)
+        }
+    }
+
+    /// Both names of a VM stand for the same copy.
+    fn slot(&self, name: usize) -> usize {
+        if self.kind == Kind::OneVm { 0 } else { name }
+    }
+
+    fn copies(&self, state: State) -> usize {
+        state
+            .iter()
+            .flat_map(|number| self.host(*number).real)
+            .filter(|real| *real == self.exclusive().0)
+            .count()
+    }
+
+    fn changed(&mut self, mut state: State, at: usize, key: Change, change: impl FnOnce(&mut Host)) -> State {
+        let before = state[at];
+        state[at] = self.changes.get(&(before, key)).copied().unwrap_or_else(|| {
+            let mut host = self.host(before).clone();
+            change(&mut host);
+            let after = self.number(host);
+            self.changes.insert((before, key), after);
+            after
+        });
+        state
+    }
+
+    /// Agents run, results arrive, operations are cancelled, resources die or are refreshed, and the host is lost, back or booted.
+    fn local_steps(&self, host: &Host) -> Vec<Host> {
+        if host.standing == Standing::Off {
+            return vec![self.booted(Standing::Known)];
+        }
+        let mut next = Vec::new();
+        let mut step = |change: &dyn Fn(&mut Host)| {
+            next.push(host.clone());
+            change(next.last_mut().expect("just added"));
+        };
+        let other = if host.standing == Standing::Lost { Standing::Known } else { Standing::Lost };
+        step(&|host| host.standing = other);
+        for (index, name) in NAMES[..self.names].iter().enumerate() {
+            step(&|host| host.claims.doubt(name));
+            step(&|host| {
+                host.real[self.slot(index)] =
+                    if self.kind == Kind::UniqueClone { Real::Running } else { Real::Stopped }
+            });
+        }
+        if let Some(at) = host.jobs.iter().position(|job| job.phase == Phase::Queued) {
+            let (job, slot) = (host.jobs[at], self.slot(host.jobs[at].name));
+            let after = match (job.task, host.real[slot]) {
+                (Task::Stop, _) => Real::Stopped,
+                (Task::Start | Task::Receive, Real::Stopped | Real::Paused) => Real::Running,
+                (Task::Resume, Real::Paused) | (Task::Demote, Real::Promoted) => Real::Running,
+                (Task::Promote, Real::Running) => Real::Promoted,
+                (Task::Send(_), Real::Running) => Real::Paused,
+                (_, real) => real,
+            };
+            let ends =
+                [(after, Phase::Failed), (host.real[slot], Phase::Failed), (after, Phase::Succeeded(after))];
+            for (real, phase) in ends {
+                step(&|host| (host.real[slot], host.jobs[at].phase) = (real, phase));
+            }
+            step(&|host| host.claims.withdraw(&host.jobs.remove(at)));
+        }
+        let ended = |job: &&Job| job.phase != Phase::Queued && !matches!(job.task, Task::Send(_));
+        if let Some(&job) = host.jobs.first().filter(ended) {
+            step(&|host| host.claims.finish(&host.jobs.remove(0), job.evidence()));
+        }
+        next
+    }
+
+    fn orders(&mut self, state: State, at: usize, next: &mut Vec<State>) {
+        let tasks: &[Task] = match self.kind {
+            Kind::OneVm => &[
+                Task::Start,
+                Task::Stop,
+                Task::Probe,
+                Task::Send(1),
+                Task::Send(2),
+                Task::Receive,
+                Task::Resume,
+            ],
+            Kind::UniqueClone => &[Task::Probe, Task::Promote, Task::Demote],
+            Kind::Promotable => &[Task::Start, Task::Stop, Task::Probe, Task::Promote, Task::Demote],
+        };
+        for (name, &task) in (0..self.names).flat_map(|name| tasks.iter().map(move |task| (name, task))) {
+            let job = Job { name, task, phase: Phase::Queued };
+            let host = self.host(state[at]);
+            // A migration continues an ownership, so the planner orders one only where it knows of a copy.
+            let continues = matches!(task, Task::Send(_) | Task::Receive | Task::Resume);
+            let is_ordered = host.jobs.iter().any(|other| (other.name, other.id()) == (name, job.id()));
+            if is_ordered || continues && !self.is_owned(state, name) {
+                continue;
+            }
+            let rule = Rule {
+                limit: (self.kind == Kind::OneVm || task == Task::Promote).then_some(1),
+                siblings: match self.kind {
+                    Kind::OneVm => Vec::new(),
+                    _ => NAMES[..self.names].iter().map(|name| (*name).to_owned()).collect(),
+                },
+                identity: host.claims.identity(NAMES[name]).map(str::to_owned),
+                lost: self.lost,
+            };
+            let sites = state.iter().enumerate().map(|(id, number)| {
+                let Host { claims, standing, .. } = self.host(*number);
+                Site { id, claims, standing: *standing, is_probed: true }
+            });
+            let Ok(permit) = admit(job, at, &rule, sites) else { continue };
+            let ordered = self.changed(state, at, Change::Ordered(job), |host| {
+                host.jobs.push(host.claims.grant(permit).into_inner())
+            });
+            next.push(self.expected(ordered, at, job));
+        }
+    }
+
+    /// Whether every copy is on a host with a claim for it under this name: some start or probe has settled who owns the VM.
+    fn is_owned(&self, state: State, name: usize) -> bool {
+        let hosts = || state.iter().map(|number| self.host(*number));
+        let claims = |host: &Host| host.claims.may_run(NAMES[name]);
+        hosts().any(claims) && hosts().all(|host| host.real[0] == Real::Stopped || claims(host))
+    }
+
+    /// The target of a migration expects the VM from the order on, and again when the migration ends.
+    fn expected(&mut self, state: State, source: usize, job: Job) -> State {
+        let Task::Send(distance) = job.task else { return state };
+        let target = (source + distance) % 3;
+        if self.host(state[target]).standing == Standing::Off {
+            return state;
+        }
+        self.changed(state, target, Change::Expects(job.name), |host| host.claims.expect(job.resource()))
+    }
+
+    /// A migration moves the running VM or reports its end, and the host is fenced.
+    fn shared_steps(&mut self, state: State, at: usize, next: &mut Vec<State>) {
+        let (real, jobs) = (self.host(state[at]).real[0], self.host(state[at]).jobs.clone());
+        let queued = jobs.iter().position(|job| job.phase == Phase::Queued);
+        if let Some(index) = queued.filter(|_| real == Real::Running)
+            && let Task::Send(distance) = jobs[index].task
+            && self.host(state[(at + distance) % 3]).standing != Standing::Off
+        {
+            let arrived = self
+                .changed(state, (at + distance) % 3, Change::Arrived, |host| host.real[0] = Real::Running);
+            for phase in [Phase::Failed, Phase::Succeeded(Real::Stopped)] {
+                next.push(self.changed(arrived, at, Change::Sent(phase), |host| {
+                    (host.real[0], host.jobs[index].phase) = (Real::Stopped, phase);
+                }));
+            }
+        }
+        let ended = |job: &&Job| job.phase != Phase::Queued && matches!(job.task, Task::Send(_));
+        if let Some(&job) = jobs.first().filter(ended) {
+            let reported = self.changed(state, at, Change::Reported, |host| {
+                host.claims.finish(&host.jobs.remove(0), job.evidence())
+            });
+            next.push(self.expected(reported, at, job));
+        }
+        let mut fenced = state;
+        fenced[at] = OFF;
+        next.push(jobs.iter().fold(fenced, |state, job| self.expected(state, at, *job)));
+    }
+
+    /// A lost host takes the resource unseen, if its own part of the cluster finds that nobody else may have it.
+    fn acts_alone(&mut self, state: State, at: usize, next: &mut Vec<State>) {
+        let (real, role) = self.exclusive();
+        let claims = |host: &Host| NAMES.iter().any(|name| host.claims.claim(name, role).is_raised());
+        let is_free =
+            |host: &Host| !claims(host) && host.real.iter().all(|one| *one != real && *one != Real::Paused);
+        let host = self.host(state[at]);
+        if host.standing == Standing::Lost
+            && host.jobs.is_empty()
+            && state.iter().all(|one| is_free(self.host(*one)))
+        {
+            next.push(self.changed(state, at, Change::ActsAlone, |host| {
+                host.real[0] = real;
+                // Its claims say so when it returns. Until then the others have the old ones.
+                host.jobs.push(Job { name: 0, task: Task::Probe, phase: Phase::Succeeded(real) });
+            }));
+        }
+    }
+
+    fn successors(&mut self, state: State) -> Vec<State> {
+        let mut next = Vec::new();
+        let in_flight: usize = state.iter().map(|number| self.host(*number).jobs.len()).sum();
+        for at in 0..3 {
+            if !self.local.contains_key(&state[at]) {
+                let mut steps = self.local_steps(self.host(state[at]));
+                // A host that returns reports everything that it has done.
+                let was_lost = self.host(state[at]).standing == Standing::Lost;
+                steps.retain(|host| !was_lost || host.standing == Standing::Lost || has_reported(host));
+                let numbers = steps.into_iter().map(|host| self.number(host)).collect();
+                self.local.insert(state[at], numbers);
+            }
+            next.extend(self.local[&state[at]].iter().map(|&number| {
+                let mut state = state;
+                state[at] = number;
+                state
+            }));
+            let standing = self.host(state[at]).standing;
+            if standing != Standing::Off {
+                self.shared_steps(state, at, &mut next);
+            }
+            if in_flight < self.in_flight {
+                match standing {
+                    Standing::Known => self.orders(state, at, &mut next),
+                    Standing::Lost => self.acts_alone(state, at, &mut next),
+                    Standing::Off => {}
+                }
+            }
+        }
+        next
+    }
+
+    /// The number of reachable states. At first one copy may run that no ledger knows of.
+    ///
+    /// # Errors
+    /// A state with two copies, as text.
+    pub fn explore(&mut self) -> Result<usize, String> {
+        assert_eq!(self.number(self.booted(Standing::Off)), OFF);
+        let mut with_copy = self.booted(Standing::Known);
+        let empty = self.number(with_copy.clone());
+        with_copy.real[0] = self.exclusive().0;
+        let mut open = VecDeque::from([[empty; 3], [self.number(with_copy), empty, empty]]);
+        let mut seen = HashSet::default();
+        while let Some(state) = open.pop_front() {
+            if self.copies(state) > 1 {
+                return Err(format!("{:#?}", state.map(|number| self.host(number))));
+            }
+            for mut next in self.successors(state) {
+                // Hosts can be swapped. A migration names its target by distance, so there they can only be rotated.
+                match next {
+                    [a, b, c] if self.kind == Kind::OneVm => next = next.min([b, c, a]).min([c, a, b]),
+                    _ => next.sort_unstable(),
+                }
+                open.extend(seen.insert(next).then_some(next));
+            }
+        }
+        Ok(seen.len())
+    }
+}
+
+fn has_reported(host: &Host) -> bool {
+    host.jobs.iter().all(|job| host.claims.is_busy(job.resource()))
+}
