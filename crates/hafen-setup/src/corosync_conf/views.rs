@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use hafen_protocol::quorum::SYNC_TIMEOUT_MS_DEFAULT;
-use serde::{Deserialize, Serialize};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize};
 
 use super::{CorosyncConf, Item, Section};
 
@@ -26,7 +27,17 @@ pub struct NodeEntry {
     /// Its name (`uname -n`), empty where none is written.
     pub name: String,
     /// Its address on each link, by the link's number.
+    #[serde(deserialize_with = "by_link_number")]
     pub addresses: BTreeMap<u8, String>,
+}
+
+/// Reads a map whose keys are link numbers. JSON keys are strings, and serde does not convert them inside a tagged enum.
+fn by_link_number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<u8, String>, D::Error> {
+    let by_text = BTreeMap::<String, String>::deserialize(deserializer)?;
+    by_text
+        .into_iter()
+        .map(|(link, address)| Ok((link.parse().map_err(D::Error::custom)?, address)))
+        .collect()
 }
 
 /// Corosync's limit with knet.
