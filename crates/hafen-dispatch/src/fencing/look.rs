@@ -165,10 +165,7 @@ impl Look {
         let Some((uname, _)) = self.check.targets.get(target).cloned() else { return };
         let succeeded = matches!(rc, Some(STATUS_ON | STATUS_OFF));
         let finds_out = self.finds_out_by_status();
-        // A device whose list has failed too is out of reach. That must not exclude it from later fencings.
-        let is_unreachable = self.check.kind == CheckKind::Default
-            && self.facts.as_ref().is_some_and(|facts| facts.has("list"));
-        if finds_out && (succeeded || !is_unreachable) {
+        if finds_out {
             self.able.insert(uname.to_ascii_lowercase(), succeeded);
         }
         // What only finds out whom it can fence may well say no.
@@ -274,6 +271,11 @@ impl Look {
     }
 
     fn found(&mut self) -> Found {
+        // A device that failed its list and every status is out of reach. That must not exclude it from later fencings.
+        let list_failed = self.check.kind == CheckKind::Default && self.has("list") && self.listed.is_none();
+        if list_failed && !self.able.values().any(|is_able| *is_able) {
+            self.able.clear();
+        }
         Found {
             device: self.check.device.id.clone(),
             targets: std::mem::take(&mut self.able),

@@ -27,9 +27,18 @@ fn is_caught(mutant: Mutant, by: &[Invariant], likely: impl Into<Seed>) {
 
 #[test]
 fn resuming_a_migrated_guest_too_early_is_caught_by_at_most_one_active() {
-    for mutant in [Mutant::ResumeOnArrival, Mutant::Node(Mistake::ResumeTooEarly)] {
-        is_caught(mutant, &[Invariant::AtMostOneActive], Seed { kind: Kind::Migration, number: 1 });
-    }
+    let likely = Seed { kind: Kind::Migration, number: 2 };
+    is_caught(Mutant::ResumeOnArrival, &[Invariant::AtMostOneActive], likely);
+}
+
+#[test]
+fn ordering_a_resume_too_early_is_refused_by_the_ledger() {
+    let likely = Seed { kind: Kind::Migration, number: 2 };
+    is_caught(
+        Mutant::Node(Mistake::ResumeTooEarly),
+        &[Invariant::PlansAreAdmitted, Invariant::Settles],
+        likely,
+    );
 }
 
 #[test]
@@ -90,8 +99,9 @@ fn acknowledging_alone_is_caught_by_acknowledged_changes_survive() {
 }
 
 #[test]
-fn losing_results_with_their_daemon_is_caught_by_no_fencing_storm() {
-    is_caught(Mutant::LoseResults, &[Invariant::NoFencingStorm], 34);
+fn losing_results_with_their_daemon_is_caught_by_no_fencing_storm_or_at_most_one_active() {
+    // The lost result may be that of a start. The executor then denies that the start ever began.
+    is_caught(Mutant::LoseResults, &[Invariant::NoFencingStorm, Invariant::AtMostOneActive], 15);
 }
 
 #[test]

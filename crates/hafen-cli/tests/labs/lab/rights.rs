@@ -113,14 +113,18 @@ fn secrets_are_in_no_log_and_in_no_report() {
         assert!(open.lines().all(|line| line.starts_with("600 ")), "{host}: {open}");
         assert!(!open.contains("events"), "{host}: {open}");
     }
-    reported(&hafen, &|line| shell(&lab, "host1", line));
+    // Only the coordinator has the scheduler's inputs.
+    let is_first = hafen("crmadmin -D").contains("host1");
+    let (coordinator, other) = if is_first { ("host1", "host2") } else { ("host2", "host1") };
+    reported(other, &|line| shell(&lab, coordinator, line));
 }
 
 /// The report of two hosts: what is in it, and that no secret is.
-fn reported(hafen: &dyn Fn(&str) -> String, sh: &dyn Fn(&str) -> String) {
+fn reported(other: &str, sh: &dyn Fn(&str) -> String) {
+    let hafen = |line: &str| sh(&format!("{EXECUTABLE} {line} 2>&1; echo \"[$?]\""));
     // The way to another host is a program's; this one comes back to this host.
-    let rsh = "printf '#!/bin/sh\\n[ \"$1 $2 $3\" = \"-l root host2\" ] || exit 9\\nexec sh -c \"EXE $4\"\\n' >/run/rsh; chmod 755 /run/rsh";
-    sh(&rsh.replace("EXE", EXECUTABLE));
+    let rsh = "printf '#!/bin/sh\\n[ \"$1 $2 $3\" = \"-l root OTHER\" ] || exit 9\\nexec sh -c \"EXE $4\"\\n' >/run/rsh; chmod 755 /run/rsh";
+    sh(&rsh.replace("EXE", EXECUTABLE).replace("OTHER", other));
     sh("printf 'ERROR: password=Vogelbeere\\npin: Schlehe\\n' >/run/own.log");
     let told = hafen("crm_report -f 0:00 -M -l /run/own.log -e /run/rsh /run/trouble");
     assert!(told.ends_with("Collected results are available in /run/trouble.tar.gz\n[0]"), "{told}");
@@ -147,10 +151,11 @@ fn reported(hafen: &dyn Fn(&str) -> String, sh: &dyn Fn(&str) -> String) {
     assert!(sh("cat /run/trouble/host1/analysis.txt").contains("ERROR: password=******"));
     // Nobody at the other end: the report of this host is there, and what to do about the other.
     let told = hafen("crm_report -f 0:00 -d -e /bin/false /run/alone");
-    assert!(told.contains("ERROR: cannot connect to host2") && told.ends_with("[0]"), "{told}");
+    assert!(told.contains(&format!("ERROR: cannot connect to {other}")) && told.ends_with("[0]"), "{told}");
     assert!(
-        sh("cat /run/alone/report.summary")
-            .contains("No data from these nodes (see the file ERROR in their directories): host2")
+        sh("cat /run/alone/report.summary").contains(&format!(
+            "No data from these nodes (see the file ERROR in their directories): {other}"
+        ))
     );
     assert!(hafen("crm_report -f 0:00 -d -S /run/alone").contains("already exists"));
 }
