@@ -202,7 +202,7 @@ pub(super) fn failed_operation(what: &str, failure: Failure) -> Failed {
 /// Connects to this host's daemon; where a user names a lab, and none runs here, to the first of its hosts that answers.
 pub(super) fn connect() -> Result<Client, ClientError> {
     if let Some(path) = std::env::var_os(SOCKET_VARIABLE) {
-        return Client::connect(path.as_ref(), TIMEOUT);
+        return Client::connect_as_tool(path.as_ref(), TIMEOUT);
     }
     let own = Path::new(SOCKET_PATH);
     // An agent's cluster is always its host's own.
@@ -213,7 +213,7 @@ pub(super) fn connect() -> Result<Client, ClientError> {
     {
         return Ok(client);
     }
-    Client::connect(own, TIMEOUT)
+    Client::connect_as_tool(own, TIMEOUT)
 }
 
 /// Connects to the daemon whose socket that is.

@@ -46,20 +46,53 @@ pub struct Client {
     last_number: u64,
     /// With whose rights requests are made; nothing: with those of who connected.
     user: Option<String>,
+    /// Until when requests wait for a daemon that restarts.
+    patient_until: Option<Instant>,
+}
+
+/// The longest wait of an agent's tool for a daemon that restarts.
+const RESTART_WAIT_MAXIMUM: Duration = Duration::from_secs(60);
+/// The pause between two attempts in that time.
+const RESTART_PAUSE: Duration = Duration::from_millis(100);
+
+/// How long a tool may wait for the daemon: two thirds of its agent's timeout, if an executor beside the socket runs that agent.
+fn agents_patience(socket: &Path) -> Option<Duration> {
+    let timeout_ms: u64 = std::env::var("OCF_RESKEY_CRM_meta_timeout").ok()?.parse().ok()?;
+    let patience = Duration::from_millis(timeout_ms / 3 * 2).min(RESTART_WAIT_MAXIMUM);
+    socket.with_file_name("executor.sock").exists().then_some(patience)
+}
+
+fn open(path: &Path, patient_until: Option<Instant>) -> Result<BufReader<UnixStream>, ClientError> {
+    loop {
+        match UnixStream::connect(path) {
+            Ok(stream) => return Ok(BufReader::new(stream)),
+            Err(_) if patient_until.is_some_and(|until| Instant::now() < until) => {
+                std::thread::sleep(RESTART_PAUSE)
+            }
+            Err(source) => return Err(ClientError::Connect { path: path.to_owned(), source }),
+        }
+    }
 }
 
 impl Client {
     /// Connects to the daemon at this socket. `timeout` bounds each request from sending to its answer.
     pub fn connect(path: &Path, timeout: Duration) -> Result<Self, ClientError> {
-        let stream = UnixStream::connect(path)
-            .map_err(|source| ClientError::Connect { path: path.to_owned(), source })?;
-        Ok(Self {
-            path: path.to_owned(),
-            reader: BufReader::new(stream),
-            timeout,
-            last_number: 0,
-            user: None,
-        })
+        Self::connect_until(path, timeout, None)
+    }
+
+    /// The same for a tool that agents call. In an agent it waits for a daemon that restarts, since an error would fail a
+    /// healthy resource.
+    pub fn connect_as_tool(path: &Path, timeout: Duration) -> Result<Self, ClientError> {
+        Self::connect_until(path, timeout, agents_patience(path).map(|patience| Instant::now() + patience))
+    }
+
+    fn connect_until(
+        path: &Path,
+        timeout: Duration,
+        patient_until: Option<Instant>,
+    ) -> Result<Self, ClientError> {
+        let reader = open(path, patient_until)?;
+        Ok(Self { path: path.to_owned(), reader, timeout, last_number: 0, user: None, patient_until })
     }
 
     /// Makes the requests from here on with the rights of another user, as only root and hacluster may.
@@ -79,6 +112,26 @@ impl Client {
             true => "the fence devices".to_owned(),
             false => what_keeps(&path).unwrap_or_else(|| "the answer of the host's daemon".to_owned()),
         });
+        let may_repeat = matches!(
+            request,
+            Request::Status
+                | Request::Cib { .. }
+                | Request::SetAttribute { .. }
+                | Request::QueryAttribute { .. }
+                | Request::WhoAmI
+        );
+        while self.patient_until.is_some_and(|until| Instant::now() < until) {
+            match self.ask(request.clone()) {
+                Err(error)
+                    if error.kind() == "no-coordinator"
+                        || may_repeat && error.kind() == "unknown-outcome" =>
+                {
+                    std::thread::sleep(RESTART_PAUSE);
+                    self.reader = open(&self.path, self.patient_until)?;
+                }
+                outcome => return outcome,
+            }
+        }
         self.ask(request)
     }
 

@@ -5,6 +5,7 @@
 //! `agent` is what is known of agents, `look` and `drill` look at devices without harm.
 
 pub(crate) mod agent;
+mod answer;
 pub(crate) mod drill;
 pub(crate) mod look;
 #[cfg(test)]
@@ -15,11 +16,10 @@ use std::collections::BTreeMap;
 use hafen_engine::OpStatus;
 use hafen_engine::wire::{End, FenceAgentResult as AgentResult, FenceOperation};
 use hafen_protocol::Now;
-use hafen_protocol::message::{
-    FENCE_ANSWER_BYTES_MAXIMUM, FenceDevice, FenceResult, FenceStart, FenceTry, ProofLevel,
-};
+use hafen_protocol::message::{FenceDevice, FenceResult, FenceStart, FenceTry, ProofLevel};
 
 use agent::{AgentFacts, Kind};
+use answer::{answer, beginning, said};
 
 /// The exit status of a fence agent's `status` for a host that is off.
 const STATUS_OFF: u8 = 2;
@@ -30,6 +30,8 @@ const TRIES_MAXIMUM: usize = 64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Step {
+    /// A status request before the delay. The delay decides between two hosts only if it begins when the device is in reach.
+    Reach,
     /// Its delay, or the time that a watchdog takes.
     Wait,
     Off,
@@ -45,7 +47,7 @@ impl Step {
             Self::Wait => "wait",
             Self::Off => "off",
             Self::Reboot => "reboot",
-            Self::Status => "status",
+            Self::Reach | Self::Status => "status",
             Self::On => "on",
         }
     }
@@ -59,6 +61,8 @@ pub(crate) struct Fencing {
     began_ms: u64,
     /// When the time of the device's commands began.
     device_began_ms: u64,
+    /// How long it took to reach the first device. The delays begin then.
+    reached_after_ms: u64,
     wait_until_ms: u64,
     /// The level under way, from 0.
     level: usize,
@@ -102,6 +106,7 @@ impl Fencing {
             began_ms,
             device_began_ms: began_ms,
             wait_until_ms: began_ms.saturating_add(delay_ms),
+            reached_after_ms: 0,
             level: 0,
             device: 0,
             step: Step::Wait,
@@ -115,9 +120,21 @@ impl Fencing {
         };
         let next = match delay_ms {
             0 => fencing.begin_device(now),
-            _ => Next::Wait(fencing.wait_until_ms),
+            _ => fencing.reach_device(now).map_or(Next::Wait(fencing.wait_until_ms), Next::Run),
         };
         (fencing, next)
+    }
+
+    /// The status request before the delay, if the first device knows one. It may use two thirds of that device's time.
+    fn reach_device(&mut self, now: Now) -> Option<FenceOperation> {
+        let device = self.device().filter(|device| Kind::of(device) == Kind::FenceAgents)?;
+        self.agents.get(&device.agent).filter(|facts| facts.has("status"))?;
+        self.step = Step::Reach;
+        let operation = self
+            .operation(now)
+            .map(|one| FenceOperation { timeout_ms: (one.timeout_ms / 3 * 2).max(1), ..one });
+        self.step = if operation.is_some() { Step::Reach } else { Step::Wait };
+        operation
     }
 
     /// Its id.
@@ -178,6 +195,11 @@ impl Fencing {
 
     /// The step under way ended.
     pub(crate) fn step_ended(&mut self, result: &AgentResult, now: Now) -> Next {
+        if self.step == Step::Reach {
+            // Whatever the answer is: a device that cannot be read may still switch.
+            self.reached_after_ms = now.monotonic_ms.saturating_sub(self.began_ms);
+            return self.begin_device(now);
+        }
         let end = &result.end;
         let rc = (end.op_status == OpStatus::Done).then_some(end.rc.0);
         let succeeded = match self.step {
@@ -249,7 +271,9 @@ impl Fencing {
         };
         let not_before_ms = match self.start.action == "on" {
             true => 0,
-            false => self.began_ms.saturating_add(self.start.delay_ms).saturating_add(device.delay_ms),
+            false => (self.began_ms + self.reached_after_ms)
+                .saturating_add(self.start.delay_ms)
+                .saturating_add(device.delay_ms),
         };
         if Kind::of(device) == Kind::Watchdog {
             let own_ms = device.actions.get("off").and_then(|action| action.timeout_ms);
@@ -267,7 +291,8 @@ impl Fencing {
         }
         self.step = self.first_step();
         self.tries = 1;
-        self.device_began_ms = now.monotonic_ms;
+        let is_first = (self.level, self.device) == (0, 0);
+        self.device_began_ms = now.monotonic_ms - if is_first { self.reached_after_ms } else { 0 };
         self.run(now)
     }
 
@@ -411,8 +436,8 @@ impl Fencing {
     fn left_ms(&self, now: Now) -> u64 {
         let is_reboot = self.start.action == "reboot" && !self.is_shared_level();
         let word = match self.step {
-            Step::Status if is_reboot => "reboot",
-            Step::Status => "off",
+            Step::Reach | Step::Status if is_reboot => "reboot",
+            Step::Reach | Step::Status => "off",
             _ => self.word(),
         };
         let action = self.device().and_then(|device| device.actions.get(word));
@@ -463,33 +488,4 @@ impl Fencing {
             wall_ms: now.wall_ms,
         }
     }
-}
-
-/// What an agent said, for a sentence.
-pub(crate) fn said(end: &End) -> String {
-    let reason = end.exit_reason.clone().unwrap_or_default();
-    let reason = if reason.trim().is_empty() { end.stderr.clone() } else { reason };
-    match end.op_status {
-        OpStatus::Done => format!("exit status {}: {}", end.rc.0, reason.trim()),
-        _ => reason.trim().to_owned(),
-    }
-}
-
-/// What an agent answered, for the record.
-fn answer(end: &End, step: Step) -> String {
-    match (step, end.op_status, end.rc.0) {
-        (Step::Status, OpStatus::Done, STATUS_OFF) => "off".to_owned(),
-        (Step::Status, OpStatus::Done, STATUS_ON) => "on".to_owned(),
-        (_, OpStatus::Done, 0) => {
-            let line = end.stdout.lines().rev().find(|line| !line.trim().is_empty());
-            line.map_or("done", str::trim).to_owned()
-        }
-        _ => said(end),
-    }
-}
-
-pub(crate) fn beginning(text: &str) -> String {
-    let most = FENCE_ANSWER_BYTES_MAXIMUM.min(text.len());
-    let cut = (0..=most).rev().find(|cut| text.is_char_boundary(*cut)).unwrap_or_default();
-    text[..cut].to_owned()
 }

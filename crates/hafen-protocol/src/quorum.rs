@@ -7,7 +7,7 @@ use crate::view::{RingId, View};
 /// Statuses of rings whose view has not arrived are kept for at most this many rings.
 pub const RINGS_REMEMBERED_MAXIMUM: usize = 16;
 
-/// Messaging that does not answer for this long, and does not wait for a quorum device, is taken for lost, in milliseconds.
+/// Messaging that does not answer for the detection time is taken for lost, but never sooner than this, in milliseconds.
 pub const HANG_MS: u64 = 3_000;
 /// How long Corosync waits for a quorum device's vote when the ring changes, unless its `sync_timeout` says otherwise, in
 /// milliseconds.

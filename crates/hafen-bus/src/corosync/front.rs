@@ -12,10 +12,7 @@ use super::links::{self, Gate, Links};
 use super::worker::{Command, Report, Worker};
 use crate::streams::Streams;
 
-/// A Corosync that has not answered for this long, and does not wait for a quorum device, is taken for lost.
-const HANG: Duration = Duration::from_millis(hafen_protocol::quorum::HANG_MS);
-
-/// How often that is looked at.
+/// How often it is checked whether Corosync answers.
 const LOOK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Runs until the member has left.
@@ -67,7 +64,7 @@ async fn receive(
                 if pulse.beats() != beats {
                     (beats, moved) = (pulse.beats(), Instant::now());
                 }
-                let error = match (pulse.was_given_up(), moved.elapsed() >= HANG + pulse.synchronising()) {
+                let error = match (pulse.was_given_up(), moved.elapsed() >= pulse.silence_limit()) {
                     (true, _) => CorosyncError::StreamStuck,
                     (_, true) => CorosyncError::Hangs,
                     _ => continue,

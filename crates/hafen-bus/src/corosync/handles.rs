@@ -257,12 +257,19 @@ impl Handles {
 
     /// How long Corosync may answer nothing while it synchronises: with a quorum device, it waits for that one's vote
     /// (`quorum.device.sync_timeout`, see corosync-qdevice(8)).
-    pub(super) fn synchronising(&self) -> Duration {
+    fn synchronising(&self) -> Duration {
         if cmap::get(&self.cmap, "quorum.device.model").is_err() {
             return Duration::ZERO;
         }
         let configured = self.number("quorum.device.sync_timeout").map(u64::from);
         Duration::from_millis(configured.unwrap_or(SYNC_TIMEOUT_MS_DEFAULT).min(SYNC_TIMEOUT_MS_MAXIMUM))
+    }
+
+    /// How long Corosync may answer nothing. The other hosts give it the detection time, so this host gives it no less.
+    pub(super) fn silence_limit(&self) -> Duration {
+        let detection = ["token", "consensus"].map(|key| self.number(&format!("runtime.config.totem.{key}")));
+        let detection_ms: u64 = detection.into_iter().flatten().map(u64::from).sum();
+        Duration::from_millis(detection_ms.max(hafen_protocol::quorum::HANG_MS)) + self.synchronising()
     }
 
     /// A number of Corosync's map, where there is one.

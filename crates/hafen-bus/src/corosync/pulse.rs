@@ -9,11 +9,21 @@ pub(super) struct Pulse {
     beats: AtomicU64,
     reset: AtomicBool,
     given_up: AtomicBool,
-    /// How long the thread may stand still because Corosync synchronises, in milliseconds.
-    synchronising_ms: AtomicU64,
+    /// How long the thread may stand still, in milliseconds. 0 until Corosync has answered once.
+    silence_limit_ms: AtomicU64,
 }
 
 impl Pulse {
+    pub(super) fn silence_limit(&self) -> Duration {
+        Duration::from_millis(
+            self.silence_limit_ms.load(Ordering::Relaxed).max(hafen_protocol::quorum::HANG_MS),
+        )
+    }
+
+    pub(super) fn set_silence_limit(&self, limit: Duration) {
+        self.silence_limit_ms.store(u64::try_from(limit.as_millis()).unwrap_or(u64::MAX), Ordering::Relaxed);
+    }
+
     /// The thread has moved.
     pub(super) fn beat(&self) {
         self.beats.fetch_add(1, Ordering::Relaxed);
@@ -22,16 +32,6 @@ impl Pulse {
     /// Changes whenever the thread moves.
     pub(super) fn beats(&self) -> u64 {
         self.beats.load(Ordering::Relaxed)
-    }
-
-    /// How long Corosync may be silent for a reason: while it waits for its quorum device's vote.
-    pub(super) fn synchronising(&self) -> Duration {
-        Duration::from_millis(self.synchronising_ms.load(Ordering::Relaxed))
-    }
-
-    /// Corosync may be silent for that long.
-    pub(super) fn set_synchronising(&self, milliseconds: u64) {
-        self.synchronising_ms.store(milliseconds, Ordering::Relaxed);
     }
 
     /// Everything that the thread knows is taken for lost; it answers by `Report::Reset`.

@@ -232,8 +232,7 @@ impl Thread {
         };
         self.corosync = corosync_process();
         self.group.connected(corosync_run());
-        let synchronising = u64::try_from(handles.synchronising().as_millis()).unwrap_or(u64::MAX);
-        self.pulse.set_synchronising(synchronising);
+        self.pulse.set_silence_limit(handles.silence_limit());
         match handles.node_list() {
             Ok(list) => self.report_hosts(list),
             Err(error) => return End::Lost(error),
@@ -281,6 +280,8 @@ impl Thread {
         }
         if duties.ping <= instant {
             handles.ping()?;
+            // A reload of corosync.conf can change it.
+            self.pulse.set_silence_limit(handles.silence_limit());
             duties.ping = instant + PING_INTERVAL;
         }
         duties.later = !self.send(handles, duties)?;

@@ -66,7 +66,11 @@ impl Shell {
             return Err(DaemonError::Ended(reason));
         }
         tracing::info!("the daemon ends: {reason}");
-        if self.leaving.powers_off {
+        if self.leaving.powers_off && !self.node.runs_nothing_for_certain() {
+            tracing::error!(
+                "this host stays on: it still runs resources that the cluster does not manage now"
+            );
+        } else if self.leaving.powers_off {
             let services = hafen_setup::services::Services::find(&hafen_setup::Paths::default());
             if let Err(error) = services.and_then(|services| services.power_off()) {
                 tracing::error!("this host stays on: {error}");

@@ -258,12 +258,21 @@ fn a_failure_is_tried_again_while_there_is_time() {
 }
 
 #[test]
+fn the_delay_begins_when_the_device_answers() {
+    let (mut fencing, next) =
+        Fencing::begin(FenceStart { delay_ms: 500, ..start("off", "a") }, facts(METADATA), at(0));
+    let Next::Run(status) = next else { panic!("{next:?}") };
+    assert_eq!(fencing.step_ended(&ended(&status, 0, OpStatus::Done), at(600)), Next::Wait(1_100));
+}
+
+#[test]
 fn delays_come_before_the_first_device_and_before_later_ones() {
     let mut delayed = start("off", "a b");
     delayed.delay_ms = 500;
     delayed.levels[1][0].delay_ms = 2000;
-    let played = play(delayed.clone(), facts(METADATA), &[1, 0, 2]);
-    assert_eq!((played.waited, played.ran.len()), (vec![500, 2500], 3));
+    let played = play(delayed.clone(), facts(METADATA), &[0, 1, 0, 2]);
+    // The first device answers a status request after 10 ms.
+    assert_eq!((played.waited, played.ran.len()), (vec![510, 2510], 4));
     delayed.action = "on".to_owned();
     assert_eq!(
         play(delayed, facts(METADATA), &[1, 0]).waited,
@@ -403,6 +412,9 @@ fn whom_a_device_can_fence_is_asked_as_its_check_says() {
     assert_eq!(learned(CheckKind::Status, status), three(true, true, false));
     assert_eq!(learned(CheckKind::Default, status), three(true, true, false));
     assert_eq!(learned(CheckKind::List, &[("list", 1, "")]), BTreeMap::new(), "nothing is known");
+    let silent: Answers<'_> =
+        &[("list", 1, ""), ("status 1", 1, ""), ("status 2", 1, ""), ("status host3", 1, "")];
+    assert_eq!(learned(CheckKind::Default, silent), BTreeMap::new(), "the device is out of reach");
     assert_eq!(learned(CheckKind::Static, &[]), BTreeMap::new());
     assert_eq!(learned(CheckKind::Any, &[]), BTreeMap::new());
 }

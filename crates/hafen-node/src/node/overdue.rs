@@ -127,24 +127,27 @@ impl Node {
     /// Whether what an earlier plan ordered has ended. A host that never answers becomes unclean.
     pub(super) fn earlier_orders_ended(&mut self) -> bool {
         if self.replica.awaited_operations(self.quorate()) == 0 {
-            self.planner.awaiting_since = None;
+            self.planner.awaiting_since.clear();
             return true;
         }
-        let since = *self.planner.awaiting_since.get_or_insert(self.now.monotonic_ms);
-        let overdue: Vec<_> =
-            self.replica
-                .hosts
-                .iter()
-                .filter(|(_, record)| record.state == HostState::Member)
-                .filter_map(|(&host, record)| {
-                    let order =
-                        record.status.orders().filter(|order| order.interval_ms == 0).find(|order| {
-                            self.now.monotonic_ms > since + order.timeout_ms + ANSWER_MARGIN_MS
-                        })?;
-                    let cause = format!("{} {} never ended", order.task, order.resource);
-                    Some((host, record.incarnation, cause))
-                })
-                .collect();
+        // Each order has its own time. One that follows a long one, as `migrate_from` does, is not late for that.
+        let (before, now_ms) = (std::mem::take(&mut self.planner.awaiting_since), self.now.monotonic_ms);
+        let mut overdue = Vec::new();
+        for (&host, record) in
+            self.replica.hosts.iter().filter(|(_, record)| record.state == HostState::Member)
+        {
+            for order in record.status.orders().filter(|order| order.interval_ms == 0) {
+                let since = before.get(&order.transition_key).copied().unwrap_or(now_ms);
+                self.planner.awaiting_since.insert(order.transition_key.clone(), since);
+                if now_ms > since + order.timeout_ms + ANSWER_MARGIN_MS {
+                    overdue.push((
+                        host,
+                        record.incarnation,
+                        format!("{} {} never ended", order.task, order.resource),
+                    ));
+                }
+            }
+        }
         for (host, incarnation, cause) in overdue {
             let said = self.planner.declared.contains(&host);
             if !said && self.multicast(&Message::DeclareUnclean { host, incarnation, cause }) {

@@ -196,7 +196,7 @@ impl Node {
         let due_ms = plan.recheck_after.map_or(interval_ms, |seconds| seconds.max(1) * 1000);
         let recheck_ms = due_ms.min(interval_ms);
         self.planner.recheck_at = Some(self.now.monotonic_ms + recheck_ms);
-        self.planner.awaiting_since = None;
+        self.planner.awaiting_since.clear();
         if plan.is_empty() {
             let position = self.membership.position;
             self.multicast(&Message::Settled { position });
@@ -268,7 +268,8 @@ impl Node {
         }
         let held_back =
             planner.cause.as_ref().map(|_| planner.due_ms()).filter(|&at| at > self.now.monotonic_ms);
-        let overdue = planner.awaiting_since.map(|_| self.now.monotonic_ms + ANSWER_MARGIN_MS / 4);
+        let overdue =
+            (!planner.awaiting_since.is_empty()).then(|| self.now.monotonic_ms + ANSWER_MARGIN_MS / 4);
         let driver = planner.driver.as_ref().and_then(Driver::poll_timeout);
         let early = planner.fences_early_at().filter(|at| *at > self.now.monotonic_ms);
         let pause = self.quorum_pause_ends();

@@ -42,8 +42,8 @@ pub(super) struct Planner {
     pub(super) ready_since: Option<u64>,
     /// Whether this member may plan at all.
     pub(super) may_plan: bool,
-    /// Since when orders of an earlier plan are awaited.
-    pub(super) awaiting_since: Option<u64>,
+    /// Since when each order of an earlier plan is awaited, by transition key.
+    pub(super) awaiting_since: BTreeMap<String, u64>,
     /// The change of the configured hosts that is under way.
     pub(super) hosts: super::hosts::Hosts,
     /// When waiting values of attributes are to count, by their names.

@@ -125,7 +125,9 @@ fn update(parameters: &Parameters, operation: &Operation, deadline: Deadline) ->
     match tell(parameters, Some(score), deadline) {
         Ok(()) => {}
         // Without a daemon nobody plans by the old value either; what comes back with it is told by the next monitor.
-        Err(error) if matches!(error.kind(), "no-daemon" | "unknown-outcome" | "timeout") => {
+        Err(error)
+            if matches!(error.kind(), "no-daemon" | "no-coordinator" | "unknown-outcome" | "timeout") =>
+        {
             eprintln!("the attribute {} stays as it is: {error}", parameters.name);
         }
         Err(error) => return Err(AgentError::generic(format!("cannot set {}: {error}", parameters.name))),
