@@ -25,7 +25,12 @@ impl Engine {
             BusConfig::Local { hub } => Ok(Self::Plain(EngineSettings::Local { socket: hub.clone() })),
             #[cfg(feature = "corosync")]
             BusConfig::Corosync { plain_streams } => {
-                let settings = hafen_bus::corosync::CorosyncSettings { cluster: config.cluster.clone() };
+                let conf = hafen_setup::Host::this(hafen_setup::Paths::default())
+                    .and_then(|host| host.corosync_conf());
+                let detection_ms = conf.as_ref().map_or(0, hafen_setup::timing::detection_ms_of);
+                let (cluster, detection) =
+                    (config.cluster.clone(), std::time::Duration::from_millis(detection_ms));
+                let settings = hafen_bus::corosync::CorosyncSettings { cluster, detection };
                 Ok(Self::Corosync(settings, corosync::streams(config, *plain_streams).await?))
             }
             #[cfg(not(feature = "corosync"))]

@@ -33,6 +33,8 @@ const GROUP_BYTES_MAXIMUM: usize = 127;
 pub struct CorosyncSettings {
     /// The cluster's name: daemons of other clusters are in other groups.
     pub cluster: String,
+    /// How long Corosync may be silent before it has reported its own timeouts.
+    pub detection: std::time::Duration,
 }
 
 /// Why Corosync cannot be used, or is lost.
@@ -130,7 +132,7 @@ pub(crate) fn start(
         end -= 1;
     }
     group.truncate(end);
-    let worker = worker::start(group, member)?;
+    let worker = worker::start(group, member, settings.detection)?;
     let cluster = settings.cluster.clone();
     Ok(tokio::spawn(front::run(cluster, member, streams, worker, transmissions, deliveries)))
 }

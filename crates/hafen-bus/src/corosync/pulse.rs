@@ -9,7 +9,7 @@ pub(super) struct Pulse {
     beats: AtomicU64,
     reset: AtomicBool,
     given_up: AtomicBool,
-    /// How long the thread may stand still, in milliseconds. 0 until Corosync has answered once.
+    /// How long the thread may stand still, in milliseconds.
     silence_limit_ms: AtomicU64,
 }
 

@@ -72,10 +72,11 @@ pub(super) struct Worker {
 }
 
 /// Starts the thread.
-pub(super) fn start(group: String, member: MemberId) -> io::Result<Worker> {
+pub(super) fn start(group: String, member: MemberId, silence_limit: Duration) -> io::Result<Worker> {
     let (commands, orders) = mpsc::channel(COMMANDS_MAXIMUM);
     let (teller, reports) = mpsc::channel(REPORTS_MAXIMUM);
     let pulse = Arc::new(Pulse::default());
+    pulse.set_silence_limit(silence_limit);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let thread = Thread {
         name: group,

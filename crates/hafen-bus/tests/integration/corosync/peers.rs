@@ -58,7 +58,7 @@ async fn peer(socket: PathBuf, me: MemberId) {
         }
         tokio::time::sleep(Duration::from_millis(20)).await;
     };
-    let settings = CorosyncSettings { cluster: "test".to_owned() };
+    let settings = CorosyncSettings { cluster: "test".to_owned(), detection: std::time::Duration::ZERO };
     let Bus { sender, mut receiver } = Bus::open_corosync(&settings, me, streams).expect("a bus");
     let mut read = BufReader::with_capacity(1 << 16, read);
     let orders = async {
