@@ -11,7 +11,7 @@ use hafen_protocol::client::{Advice, LinkReport, Reply, StatusReport};
 use hafen_setup::check::{self, LinkState};
 use hafen_setup::comeback::{self, Place};
 use hafen_setup::offer::{self, Outdated};
-use hafen_setup::{Host, Paths, SetupError, migration, ring_check, surroundings, switch_over};
+use hafen_setup::{Host, Paths, SetupError, facts, migration, ring_check, surroundings, switch_over};
 
 use crate::clock;
 use crate::config::{BusConfig, DaemonConfig};
@@ -38,7 +38,7 @@ pub(crate) struct Watch {
 /// How this host's links are.
 #[derive(Debug, Default)]
 struct Links {
-    /// What is lost of the redundant links, and who stays out for the network.
+    /// What is lost of the redundant links and the quorum device, and who stays out for the network.
     lost: Vec<String>,
     /// What else on this host is in the way.
     surroundings: Vec<String>,
@@ -193,9 +193,11 @@ fn look_at_links(links: &Mutex<Links>) {
         let states = host.as_ref().map(check::links).unwrap_or_default();
         let surroundings = host.as_ref().map(surroundings::warnings).unwrap_or_default();
         let switching_over = host.as_ref().is_ok_and(switch_over::is_unfinished);
-        let lost = host
+        let lacks_vote = host.as_ref().is_ok_and(facts::lacks_device_vote);
+        let mut lost = host
             .map(|host| [check::lost_links(&host, &states), ring_check::outsiders(&host)].concat())
             .unwrap_or_default();
+        lost.extend(lacks_vote.then(|| format!("{}. {}", facts::NO_DEVICE_VOTE.0, facts::NO_DEVICE_VOTE.1)));
         let pause = if lost.is_empty() { LINKS_INTERVAL } else { ALONE_INTERVAL };
         let mut known = links.lock().unwrap_or_else(PoisonError::into_inner);
         known.see(&states, clock::now().wall_ms);

@@ -23,8 +23,24 @@ pub struct Facts {
     pub ring_members: Vec<u32>,
     /// Whether its Corosync has quorum; none when it does not answer.
     pub quorate: Option<bool>,
+    /// Whether a quorum device is configured and does not vote for it.
+    #[serde(default)]
+    pub lacks_device_vote: bool,
     /// What else the check wants to know.
     pub check: CheckFacts,
+}
+
+/// What is wrong if [`lacks_device_vote`], and what to do.
+pub const NO_DEVICE_VOTE: (&str, &str) = (
+    "the quorum device does not vote for this host, so stopping or losing a host can cost quorum and stop all resources",
+    "Check corosync-qnetd on the device's machine, corosync-qdevice here, and the network between them",
+);
+
+/// Whether a quorum device is configured and does not vote for this host.
+#[must_use]
+pub fn lacks_device_vote(host: &Host) -> bool {
+    host.corosync_conf().is_ok_and(|conf| conf.has_quorum_device())
+        && host.services.quorum_device_votes() == Some(false)
 }
 
 /// Gathers the facts of this host. What cannot be found out is left empty.
@@ -36,6 +52,7 @@ pub fn gather(host: &Host) -> Facts {
         addresses: host.addresses.clone(),
         ring_members: host.services.ring_members().unwrap_or_default(),
         quorate: host.services.quorate().unwrap_or_default(),
+        lacks_device_vote: lacks_device_vote(host),
         check: CheckFacts::gather(host),
     }
 }

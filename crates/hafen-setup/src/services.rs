@@ -350,6 +350,18 @@ impl Services {
         let line = said.text.lines().find_map(|line| line.strip_prefix("Quorate:"));
         Ok(line.map(|word| word.trim() == "Yes"))
     }
+
+    /// Whether the quorum device votes for this host; none while Corosync does not answer.
+    #[must_use]
+    pub fn quorum_device_votes(&self) -> Option<bool> {
+        device_votes_in(&self.ask("corosync-quorumtool", &["-s"]).ok()?.text)
+    }
+}
+
+/// Reads this host's row of the membership: `1  1  A,V,NMW host1 (local)`. Without the device's service the flags are missing.
+fn device_votes_in(text: &str) -> Option<bool> {
+    let row = text.lines().find(|line| line.trim_end().ends_with("(local)"))?;
+    Some(row.split_whitespace().nth(2)?.starts_with("A,V,"))
 }
 
 /// `Corosync Cluster Engine, version '3.1.7'`

@@ -2,6 +2,7 @@
 
 use super::{Lines, Situation, Topic};
 use crate::corosync_conf::CorosyncConf;
+use crate::facts::NO_DEVICE_VOTE;
 
 pub(super) fn judge(situation: &Situation, lines: &mut Lines) {
     let Some(conf) = &situation.conf else { return };
@@ -10,6 +11,12 @@ pub(super) fn judge(situation: &Situation, lines: &mut Lines) {
     let two_node = conf.value("quorum", "two_node") == Some("1");
     match (hosts, device) {
         (0, _) => {}
+        // A daemon with quorum reports that itself.
+        (_, true) if situation.facts.lacks_device_vote => {
+            if !situation.daemon.as_ref().is_some_and(|daemon| daemon.quorate) {
+                lines.error(Topic::Quorum, NO_DEVICE_VOTE.0, NO_DEVICE_VOTE.1);
+            }
+        }
         (1, _) => lines.advice(
             Topic::Quorum,
             "one host: it has quorum alone, and nothing can be recovered",
