@@ -14,6 +14,8 @@ use crate::{Dispatcher, Output};
 
 /// The least time between two checks of the devices, while the configuration keeps changing.
 const LOOK_INTERVAL_MS: u64 = 2_000;
+/// While no device would fence a host, the devices are queried again after this time. One may have refused it by mistake.
+const QUERY_AGAIN_MS: u64 = 30_000;
 /// The pause before a drill that could not begin is tried again.
 const DRILL_RETRY_MS: u64 = 60_000;
 
@@ -26,6 +28,8 @@ pub(super) struct Fences {
     described: BTreeMap<u64, String>,
     /// The [`Node::fence_configuration`] for which the devices were queried.
     configuration: Option<Vec<String>>,
+    /// When that was.
+    queried_ms: u64,
     look_not_before_ms: u64,
     drill_due_ms: Option<u64>,
 }
@@ -49,7 +53,8 @@ impl Dispatcher {
         let due_ms = if self.fences.drills.is_of_other(node.replica().version()) {
             0
         } else {
-            self.fences.drill_due_ms?
+            let again_ms = node.lacks_fence_device().then_some(self.fences.queried_ms + QUERY_AGAIN_MS);
+            again_ms.into_iter().chain(self.fences.drill_due_ms).min()?
         };
         Some(due_ms.max(self.fences.look_not_before_ms))
     }
@@ -72,7 +77,10 @@ impl Dispatcher {
         let is_due = |fencing: &Fencing| fencing.deadline_ms().is_some_and(|at_ms| at_ms <= now.monotonic_ms);
         while let Some(index) = self.fences.fencings.iter().position(is_due) {
             let mut fencing = self.fences.fencings.swap_remove(index);
-            let next = fencing.time_passed(now);
+            let next = match fencing.not_begun().is_some_and(|start| node.is_fencing_needless(start)) {
+                true => fencing.step_lost("it was called off, because the host is back", now),
+                false => fencing.time_passed(now),
+            };
             self.fencing_goes_on(fencing, next);
         }
         if self.look_due_ms(node).is_some_and(|due_ms| due_ms <= now.monotonic_ms) {
@@ -193,12 +201,13 @@ impl Dispatcher {
     /// Learns of the devices of another configuration, and drills when it is time.
     fn look_at_devices(&mut self, node: &Node) {
         let (version, now_ms) = (node.replica().version(), self.now.monotonic_ms);
-        if self.fences.drills.is_of_other(version) {
+        let is_due = node.lacks_fence_device() && now_ms >= self.fences.queried_ms + QUERY_AGAIN_MS;
+        if is_due || self.fences.drills.is_of_other(version) {
             let configuration = Some(node.fence_configuration());
-            if self.fences.configuration == configuration {
+            if self.fences.configuration == configuration && !is_due {
                 self.fences.drills.unchanged_in(version);
             } else {
-                self.fences.configuration = configuration;
+                (self.fences.configuration, self.fences.queried_ms) = (configuration, now_ms);
                 let todo = self.fences.drills.configured(version, node.fence_checks(), &self.host);
                 self.devices_told(todo);
             }

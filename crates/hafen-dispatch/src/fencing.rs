@@ -16,7 +16,9 @@ use std::collections::BTreeMap;
 use hafen_engine::OpStatus;
 use hafen_engine::wire::{End, FenceAgentResult as AgentResult, FenceOperation};
 use hafen_protocol::Now;
-use hafen_protocol::message::{FenceDevice, FenceResult, FenceStart, FenceTry, ProofLevel};
+use hafen_protocol::message::{
+    FenceDevice, FenceReason, FenceResult, FenceStart, FenceTry, ProofLevel, RING_RETURNS_MS,
+};
 
 use agent::{AgentFacts, Kind};
 use answer::{answer, beginning, said};
@@ -25,6 +27,8 @@ use answer::{answer, beginning, said};
 const STATUS_OFF: u8 = 2;
 /// The exit status of a fence agent's `status` for a host that is on.
 const STATUS_ON: u8 = 0;
+/// A device whose first answer takes longer than this was out of reach, in milliseconds.
+const OUTAGE_MS: u64 = 3_000;
 /// So many answers of devices are kept for the record.
 const TRIES_MAXIMUM: usize = 64;
 
@@ -118,9 +122,11 @@ impl Fencing {
             held: None,
             held_since_ms: began_ms,
         };
-        let next = match delay_ms {
-            0 => fencing.begin_device(now),
-            _ => fencing.reach_device(now).map_or(Next::Wait(fencing.wait_until_ms), Next::Run),
+        let may_wait = delay_ms > 0 || fencing.start.reason == Some(FenceReason::Split);
+        let next = match may_wait.then(|| fencing.reach_device(now)).flatten() {
+            Some(status) => Next::Run(status),
+            None if delay_ms > 0 => Next::Wait(fencing.wait_until_ms),
+            None => fencing.begin_device(now),
         };
         (fencing, next)
     }
@@ -140,6 +146,11 @@ impl Fencing {
     /// Its id.
     pub(crate) fn id(&self) -> &str {
         &self.start.id
+    }
+
+    /// The order, while no device has been told to switch.
+    pub(crate) fn not_begun(&self) -> Option<&FenceStart> {
+        (self.step == Step::Wait && self.tries == 0 && self.tried.is_empty()).then_some(&self.start)
     }
 
     /// Whom it is about.
@@ -198,6 +209,10 @@ impl Fencing {
         if self.step == Step::Reach {
             // Whatever the answer is: a device that cannot be read may still switch.
             self.reached_after_ms = now.monotonic_ms.saturating_sub(self.began_ms);
+            if self.start.reason == Some(FenceReason::Split) && self.reached_after_ms > OUTAGE_MS {
+                // The target may be behind the same switch, and about to come back.
+                self.start.delay_ms += RING_RETURNS_MS;
+            }
             return self.begin_device(now);
         }
         let end = &result.end;

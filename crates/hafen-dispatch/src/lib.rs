@@ -199,11 +199,11 @@ impl Dispatcher {
         }
     }
 
-    /// The daemon ends. The watchdog is disarmed if the ownership ledger has no claim for this host. Returns whether it is.
+    /// The daemon ends. The watchdog is disarmed if no other host counts on it any more. Returns whether it is.
     pub fn release_watchdog(&mut self, node: &Node) -> bool {
         let is_armed =
             matches!(self.report, Some(wire::Request::Report { watchdog_timeout_ms: Some(1..), .. }));
-        let releases = is_armed && node.runs_nothing_for_certain();
+        let releases = is_armed && node.may_disarm_watchdog();
         if releases {
             self.set_report(true, 0, None);
         }

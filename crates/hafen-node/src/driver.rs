@@ -20,7 +20,8 @@ use hafen_scheduler::{Action, ActionKind, Plan};
 
 pub use command::Command;
 pub(crate) use command::{probe_of, probe_order};
-pub use limits::Loads;
+use limits::Load;
+pub use limits::{Loads, Others};
 pub use pacing::Pacing;
 pub use waiting::{Waiting, WaitingFor};
 
@@ -79,13 +80,6 @@ enum Step {
     Failed(String),
 }
 
-/// What is in flight on a host.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-struct Load {
-    operations: usize,
-    migrations: usize,
-}
-
 /// How far a plan has come.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Summary {
@@ -114,6 +108,8 @@ pub struct Driver {
     keys: BTreeMap<String, u32>,
     /// What is in flight on each host.
     load: BTreeMap<HostId, Load>,
+    /// What earlier plans have in flight.
+    others: Others,
     /// How busy the hosts are.
     loads: Loads,
     ranks: BTreeMap<u32, i32>,
@@ -137,6 +133,7 @@ impl Driver {
             ready: ready::Ready::default(),
             keys: BTreeMap::new(),
             load: BTreeMap::new(),
+            others: Others::default(),
             loads: Loads::new(),
             aborted: None,
             plan,
@@ -162,6 +159,56 @@ impl Driver {
         if self.loads != *loads {
             self.loads.clone_from(loads);
         }
+    }
+
+    /// Tells what earlier plans have in flight. The limits hold for all plans together.
+    pub fn set_others(&mut self, others: Others) {
+        self.others = others;
+    }
+
+    /// Another plan takes over. This one waits only for agents that run once, and begins only what [`Driver::goes_on`].
+    pub fn retire(&mut self, cause: &str) {
+        self.abort(cause);
+        let others = self.keys.iter().filter(|(_, id)| !self.plan.action(**id).is_some_and(runs_once));
+        for key in others.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
+            if let Some(id) = self.keys.remove(&key) {
+                self.count(id, |load| load.saturating_sub(1));
+                self.steps.insert(id, Step::Done);
+            }
+        }
+    }
+
+    /// The operations of agents that are in flight or about to begin, with their transition keys and hosts.
+    pub fn open_operations(&self) -> impl Iterator<Item = (String, HostId, &Action)> {
+        let ids = self.keys.values().chain(self.ready.ids().filter(|id| self.may_begin(**id)));
+        ids.filter_map(|id| self.plan.action(*id)).filter(|action| runs_once(action)).filter_map(|action| {
+            let key = action.transition_key(self.settings.transition, &self.settings.uuid).to_string();
+            Some((key, command::host_of(action).ok()?, action))
+        })
+    }
+
+    /// Whether the plan has a task for a resource that has not ended.
+    #[must_use]
+    pub fn has_open(&self, wanted: &str, of: &str) -> bool {
+        self.plan.actions.iter().any(|action| {
+            matches!(&action.kind, ActionKind::Resource { resource, task, .. } if task == wanted && resource.id == of)
+                && !matches!(self.steps.get(&action.id), Some(Step::Done | Step::Failed(_)))
+        })
+    }
+
+    /// Whether nothing else is in flight or ready to begin.
+    #[must_use]
+    pub fn is_only(&self, transition_key: &str) -> bool {
+        self.keys.keys().all(|key| key == transition_key) && self.ready.ids().next().is_none()
+    }
+
+    /// Whether an operation of an agent has ended as planned.
+    #[must_use]
+    pub fn has_run_agents(&self) -> bool {
+        self.plan
+            .actions
+            .iter()
+            .any(|action| runs_once(action) && self.steps.get(&action.id) == Some(&Step::Done))
     }
 
     /// The next thing to begin. Pseudo actions are passed inside; ask again until `None`.
@@ -311,8 +358,8 @@ impl Driver {
     /// Takes the first action that has a free place.
     fn next_ready(&mut self) -> Option<u32> {
         self.look_at_traffic();
-        let is_open = !self.is_batch_full();
-        let has_room = |host| is_open && !self.is_full(host);
+        let is_open = !self.is_batch_full(false);
+        let has_room = |host| is_open && !self.is_full(host, false);
         let id = self.ready.first(has_room, |id| self.may_begin(id) && self.held_back(id).is_none())?;
         self.ready.remove(self.plan.action(id)?);
         Some(id)
@@ -404,11 +451,7 @@ impl Driver {
         let Some(action) = self.plan.action(id) else { return };
         let ActionKind::Resource { task, .. } = &action.kind else { return };
         let Ok(host) = command::host_of(action) else { return };
-        let load = self.load.entry(host).or_default();
-        load.operations = change(load.operations);
-        if waiting::is_migration(task) {
-            load.migrations = change(load.migrations);
-        }
+        self.load.entry(host).or_default().count(task, change);
     }
 
     fn deadline(&self, id: u32) -> Option<u64> {
@@ -417,6 +460,11 @@ impl Driver {
             _ => None,
         }
     }
+}
+
+/// Whether an action runs an agent once, and so ends by itself.
+fn runs_once(action: &Action) -> bool {
+    matches!(&action.kind, ActionKind::Resource { task, interval_ms: 0, .. } if !matches!(task.as_str(), "cancel" | "delete"))
 }
 
 /// What came of beginning an action.

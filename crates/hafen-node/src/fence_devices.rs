@@ -52,7 +52,7 @@ pub struct Situation<'a> {
     /// Whether more than half of the configured hosts are here beside the target. Without that both parts of a cluster may
     /// have quorum (`two_node`, a quorum device), feed their watchdogs, and each take the other for ended.
     pub majority: bool,
-    /// Whether the target may feed a watchdog. A remote node does not.
+    /// Whether the target feeds a watchdog. A remote node does not, nor a host that has disarmed it.
     pub has_watchdog: bool,
     /// A random number: the random part of delays is made from it.
     pub random: u64,

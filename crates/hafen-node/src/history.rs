@@ -245,6 +245,17 @@ pub fn is_active(history: &CopyOnChange<ResourceHistory>) -> bool {
     active
 }
 
+/// Whether the resource is active, and has not failed since it was last started.
+pub(crate) fn is_healthy(history: &CopyOnChange<ResourceHistory>) -> bool {
+    let has_recovered = |failure: &OperationRecord| {
+        history.operations.values().any(|record| {
+            let is_up = matches!(record.task.as_str(), "start" | "promote" | "migrate_from");
+            is_up && (record.rc, record.op_status) == (0, STATUS_DONE) && record.call_id > failure.call_id
+        })
+    };
+    is_active(history) && told_failure(history).is_none_or(has_recovered)
+}
+
 /// Since when the resource runs on the host, in seconds since the Unix epoch, where an agent has said that it does and nothing is
 /// under way with it. Unlike `is_active`, this is no caution but a finding.
 #[must_use]

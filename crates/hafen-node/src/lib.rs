@@ -5,6 +5,7 @@
 
 pub mod api;
 mod claims;
+mod dependencies;
 mod digest;
 pub mod driver;
 pub mod fence_devices;

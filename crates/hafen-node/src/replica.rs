@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 use hafen_cib::Cib;
 use hafen_protocol::message::{
-    Alarm, Change, FenceResult, FenceStart, Hello, HostChange, HostStatus, Lineage, OperationResult,
+    Alarm, Change, Execute, FenceResult, FenceStart, Hello, HostChange, HostStatus, Lineage, OperationResult,
     ProofLevel,
 };
 use hafen_protocol::remote::Closed;
@@ -452,9 +452,9 @@ impl Replica {
     }
 
     /// Operations that were ordered on hosts whose answers can still come, and have not ended.
-    pub fn awaited_operations(&self, has_quorum: bool) -> usize {
+    pub fn awaited_orders(&self, has_quorum: bool) -> impl Iterator<Item = &Execute> {
         let answering = |record: &&HostRecord| matches!(record.state, HostState::Member | HostState::Joining);
         let orders = self.hosts.values().filter(answering).flat_map(|record| record.status.orders());
-        orders.filter(|order| order.interval_ms == 0 && !self.is_in_vain(order, has_quorum)).count()
+        orders.filter(move |order| order.interval_ms == 0 && !self.is_in_vain(order, has_quorum))
     }
 }

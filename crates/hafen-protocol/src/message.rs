@@ -21,7 +21,8 @@ pub use alarm::{Acknowledgement, Alarm};
 pub use attributes::{AttributeUpdate, Damped, ValueUpdate};
 pub use change::{Change, ChangeAsked, HostChange, Requester, WantedChange};
 pub use fencing::{
-    FENCE_ANSWER_BYTES_MAXIMUM, FenceAction, FenceDevice, FenceResult, FenceStart, FenceTry, ProofLevel,
+    FENCE_ANSWER_BYTES_MAXIMUM, FenceAction, FenceDevice, FenceReason, FenceResult, FenceStart, FenceTry,
+    ProofLevel, RING_RETURNS_MS,
 };
 pub use load::{HostLoad, HostUsage, LoadLevel, MachineUsage};
 

@@ -44,6 +44,14 @@ impl Configuration {
         }
     }
 
+    /// Gives stops and migrations timeouts of more than 200 s.
+    pub fn allow_slow_operations(&mut self) {
+        for task in ["stop", "migrate_to"] {
+            let timeout = format!(r#"name="{task}" interval="0s" timeout=""#);
+            self.xml = self.xml.replace(&timeout, &format!("{timeout}2"));
+        }
+    }
+
     /// Gives those guests priorities, a limit on starts, and a drain that ends soon.
     pub fn use_pacing(&mut self) {
         let pair = |owner: &str, name: &str, value: &str| {

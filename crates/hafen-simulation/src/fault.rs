@@ -258,6 +258,12 @@ impl Kinds {
         Kinds { weights, fencing: exposed.fencing }
     }
 
+    /// Those of them that are in a list.
+    pub fn only(mut self, wanted: &[FaultKind]) -> Kinds {
+        self.weights.retain(|(index, _)| wanted.contains(&KINDS[*index].0));
+        self
+    }
+
     /// A few of them. Among all kinds, the three that break a cluster together seldom meet.
     pub fn few(self, dice: &mut Dice) -> Kinds {
         let picks = (0..dice.within(STORM_KINDS)).filter_map(|_| dice.pick_weighted(&self.weights));
@@ -314,20 +320,21 @@ const ADMINISTRATION: &[((FaultKind, Bounds), u64)] = &[
 ];
 
 /// Draws cleanups, maintenance windows, failing probes and clock steps. Half of them follow the previous one closely, and a third
-/// of the refreshes meet a daemon's restart.
+/// of the refreshes meet a daemon's restart. Half of the maintenance windows break a host's agents, as an upgrade does, and refresh it.
 pub fn draw_administration(from_ms: u64, to_ms: u64, dice: &mut Dice) -> Vec<Fault> {
     let (mut faults, mut at_ms) = (Vec::new(), from_ms);
     for _ in 0..dice.within(FAULTS) {
         let Some((kind, lasting)) = dice.pick_weighted(ADMINISTRATION) else { continue };
         let soon = bounds(at_ms, (at_ms + 5_000).min(to_ms));
         at_ms = if dice.chance(500) { dice.within(soon) } else { dice.within(bounds(from_ms, to_ms)) };
-        faults.push(Fault {
-            at_ms,
-            kind,
-            aim: Aim::Anyone,
-            lasts_ms: dice.within(lasting),
-            roll: dice.number(),
-        });
+        let fault =
+            Fault { at_ms, kind, aim: Aim::Anyone, lasts_ms: dice.within(lasting), roll: dice.number() };
+        faults.push(fault);
+        if kind == FaultKind::Maintenance && dice.chance(500) {
+            // The same roll strikes the same host.
+            faults.push(Fault { kind: FaultKind::FailingProbes, ..fault });
+            faults.push(Fault { kind: FaultKind::Refresh, at_ms: at_ms + 500, lasts_ms: 1, ..fault });
+        }
         if kind == FaultKind::Refresh && dice.chance(330) {
             let lasts_ms = dice.within(bounds(500, 15_000));
             faults.push(Fault {

@@ -27,6 +27,8 @@ pub enum Invariant {
     NoFencingStorm,
     /// A host that has lost quorum runs nothing any more after a stated time, or was reset.
     StopsInTime,
+    /// Once a lost host is proven off, its resources begin to start, whatever unrelated operations are in flight.
+    RecoversInTime,
     /// A host that has just booted fences nobody before it was in a quorate view with another host, or heard an
     /// operator's word.
     NoPingPong,
@@ -54,6 +56,7 @@ impl fmt::Display for Invariant {
             Invariant::Settles => "settles",
             Invariant::NoFencingStorm => "no_fencing_storm",
             Invariant::StopsInTime => "stops_in_time",
+            Invariant::RecoversInTime => "recovers_in_time",
             Invariant::NoPingPong => "no_ping_pong",
             Invariant::OneSurvives => "one_survives",
             Invariant::OffIsOff => "off_is_off",

@@ -40,7 +40,7 @@ pub enum Mutant {
 }
 
 /// All mutants, with the names that the command line takes.
-pub const MUTANTS: [(&str, Mutant); 23] = [
+pub const MUTANTS: [(&str, Mutant); 24] = [
     ("skip-the-proof", Mutant::SkipTheProof),
     ("acknowledge-before-sync", Mutant::AcknowledgeBeforeSync),
     ("apply-out-of-order", Mutant::ApplyOutOfOrder),
@@ -60,6 +60,7 @@ pub const MUTANTS: [(&str, Mutant); 23] = [
     ("acknowledge-alone", Mutant::Node(Mistake::AcknowledgeAlone)),
     ("wait-for-the-hanging", Mutant::Node(Mistake::WaitForTheHanging)),
     ("count-copy-as-saved", Mutant::Node(Mistake::CountCopyAsSaved)),
+    ("wait-for-all", Mutant::Node(Mistake::WaitForAll)),
     ("no-ledger", Mutant::Node(Mistake::NoLedger)),
     ("drop-edge", Mutant::Node(Mistake::DropEdge)),
     ("add-start", Mutant::Node(Mistake::AddStart)),

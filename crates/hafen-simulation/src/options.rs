@@ -42,6 +42,16 @@ pub const DISK_US: Bounds = bounds(20, 4_000);
 /// How long a slow one needs, in microseconds.
 pub const SLOW_DISK_US: Bounds = bounds(20_000, 2_500_000);
 
+/// The faults of a run with slow operations.
+const SLOW_KINDS: &[FaultKind] = &[
+    FaultKind::PowerCut,
+    FaultKind::Isolation,
+    FaultKind::DaemonBlinks,
+    FaultKind::DaemonLeaves,
+    FaultKind::ResourceDies,
+    FaultKind::FailingDevice,
+];
+
 /// What a run is made of.
 #[derive(Debug, Clone)]
 pub struct Options {
@@ -88,7 +98,8 @@ impl Options {
         let mut dice = Dice::new(seed, "options");
         let hosts = u32::try_from(dice.within(if storm { STORM_HOSTS } else { HOSTS })).unwrap_or(3);
         let nodes = configuration::remote::nodes_of(name.kind);
-        let fencing = dice.chance(880) || !nodes.is_empty() || name.kind == Kind::Promotable;
+        let fencing =
+            dice.chance(880) || !nodes.is_empty() || matches!(name.kind, Kind::Promotable | Kind::Slow);
         let overrides = dice.chance(100);
         let daemon_restart_timeout_ms = DAEMON_RESTART_TIMEOUT_MS;
         let startup_wait_ms = dice.within(bounds(10, 40)) * 1_000;
@@ -115,12 +126,19 @@ impl Options {
         if name.kind == Kind::Promotable {
             configuration.use_promotable_clone(hosts, &mut Dice::new(seed, "promotable clone"));
         }
+        if name.kind == Kind::Slow {
+            configuration.allow_slow_operations();
+        }
         let exposed =
             Exposed { fencing, device: fencing && how != Fencing::Watchdogs, quorum_device: quorum.device };
         let until_ms =
             if storm { CALM_START_MS + dice.within(STORM_MS) } else { FAULTS_UNTIL_MS - LAST_FAULT_MS };
         let kinds = Kinds::all(exposed);
-        let kinds = if storm { kinds.few(&mut dice) } else { kinds };
+        let kinds = match name.kind {
+            Kind::Plain => kinds,
+            Kind::Slow => kinds.only(SLOW_KINDS),
+            _ => kinds.few(&mut dice),
+        };
         let mut faults = fault::draw(CALM_START_MS, until_ms, &kinds, &mut Dice::new(seed, "faults"));
         faults.extend(fault::draw_maintenance(CALM_START_MS, until_ms, &mut Dice::new(seed, "maintenance")));
         if name.kind == Kind::Promotable {

@@ -1,4 +1,4 @@
-//! The name of a run: `628`, `storm-628`, `migration-628`, `remote-628`, `bundle-628` or `promotable-628`.
+//! The name of a run: `628`, `storm-628`, `migration-628`, `remote-628`, `bundle-628`, `promotable-628` or `slow-628`.
 
 use std::fmt;
 use std::str::FromStr;
@@ -18,6 +18,8 @@ pub enum Kind {
     Bundle,
     /// A storm with a promotable clone, any `no-quorum-policy`, cleanups, maintenance, failing probes and clock steps.
     Promotable,
+    /// A storm of lost hosts and daemons, in which some stops and migrations take minutes.
+    Slow,
 }
 
 impl Kind {
@@ -29,6 +31,7 @@ impl Kind {
             Kind::Remote => "remote-",
             Kind::Bundle => "bundle-",
             Kind::Promotable => "promotable-",
+            Kind::Slow => "slow-",
         }
     }
 }
@@ -70,12 +73,12 @@ impl FromStr for Seed {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Seed, String> {
-        let named = [Kind::Storm, Kind::Migration, Kind::Remote, Kind::Bundle, Kind::Promotable]
+        let named = [Kind::Storm, Kind::Migration, Kind::Remote, Kind::Bundle, Kind::Promotable, Kind::Slow]
             .into_iter()
             .find_map(|kind| Some((kind, text.strip_prefix(kind.prefix())?)));
         let (kind, number) = named.unwrap_or((Kind::Plain, text));
         let number = number.parse().map_err(|_| {
-            format!("'{text}' is no seed, such as 628, storm-628, migration-628, remote-628, bundle-628 or promotable-628")
+            format!("'{text}' is no seed, such as 628, storm-628, migration-628, remote-628, bundle-628, promotable-628 or slow-628")
         })?;
         Ok(Seed { kind, number })
     }

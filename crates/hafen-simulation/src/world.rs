@@ -21,6 +21,7 @@ mod operations;
 mod operator;
 mod power;
 mod quorum;
+mod recovery;
 mod remote;
 mod requests;
 mod watchdog;
@@ -118,6 +119,8 @@ pub struct World {
     set_free: BTreeMap<String, u64>,
     /// Resources that really ran on several hosts at once.
     ran_twice: BTreeSet<String>,
+    /// The resources that ran on a host when it lost its power, until an agent runs for them.
+    to_recover: BTreeMap<String, HostId>,
 }
 
 /// How a run ended.
@@ -210,6 +213,7 @@ impl World {
             divided: BTreeSet::new(),
             set_free: BTreeMap::new(),
             ran_twice: BTreeSet::new(),
+            to_recover: BTreeMap::new(),
             options,
         }
     }
@@ -302,6 +306,7 @@ impl World {
             Happening::RingReforms(index) => self.ring_reforms(index),
             Happening::WatchdogExpires(host, boot) => self.watchdog_expires(host, boot),
             Happening::MustHaveStopped(host, boot, since) => self.must_have_stopped(host, boot, since),
+            Happening::MustRecover(member, view, host) => self.must_recover(member, view, host),
             Happening::ComesBack(host) => self.power_on(host),
             Happening::OperatorLooks => self.operator_looks(),
             Happening::OperatorHurries => self.operator_hurries(),

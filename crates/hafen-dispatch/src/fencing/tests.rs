@@ -55,6 +55,7 @@ fn start(action: &str, text: &str) -> FenceStart {
         origin: None,
         wall_ms: 0,
         transition_key: None,
+        reason: None,
     }
 }
 
@@ -263,6 +264,17 @@ fn the_delay_begins_when_the_device_answers() {
         Fencing::begin(FenceStart { delay_ms: 500, ..start("off", "a") }, facts(METADATA), at(0));
     let Next::Run(status) = next else { panic!("{next:?}") };
     assert_eq!(fencing.step_ended(&ended(&status, 0, OpStatus::Done), at(600)), Next::Wait(1_100));
+}
+
+#[test]
+fn after_an_outage_a_split_cluster_gets_time_to_meet_again() {
+    for (answered_ms, waits) in [(200, false), (8_000, true)] {
+        let split = FenceStart { reason: Some(FenceReason::Split), ..start("off", "a") };
+        let (mut fencing, next) = Fencing::begin(split, facts(METADATA), at(0));
+        let Next::Run(status) = next else { panic!("{next:?}") };
+        let next = fencing.step_ended(&ended(&status, 0, OpStatus::Done), at(answered_ms));
+        assert_eq!((next == Next::Wait(18_000), fencing.not_begun().is_some()), (waits, waits), "{next:?}");
+    }
 }
 
 #[test]

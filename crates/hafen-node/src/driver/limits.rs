@@ -10,6 +10,53 @@ use super::{DriverSettings, OPERATIONS_PER_HOST_MAXIMUM};
 /// What hosts told of their load.
 pub type Loads = BTreeMap<HostId, HostLoad>;
 
+/// Whether a task takes a resource off its host. For a VM that may take minutes, mostly of waiting.
+pub(super) fn is_departure(task: &str) -> bool {
+    matches!(task, "stop" | "migrate_to")
+}
+
+/// What is in flight on a host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub(super) struct Load {
+    pub(super) operations: usize,
+    pub(super) migrations: usize,
+    pub(super) departures: usize,
+}
+
+impl Load {
+    /// Counts an operation in or out.
+    pub(super) fn count(&mut self, task: &str, change: impl Fn(usize) -> usize) {
+        self.operations = change(self.operations);
+        if super::waiting::is_migration(task) {
+            self.migrations = change(self.migrations);
+        }
+        if is_departure(task) {
+            self.departures = change(self.departures);
+        }
+    }
+
+    /// The places that are taken.
+    pub(super) fn places(self, with_departures: bool) -> usize {
+        self.operations - if with_departures { 0 } else { self.departures }
+    }
+}
+
+/// What earlier plans have in flight.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Others {
+    pub(super) load: BTreeMap<HostId, Load>,
+    /// The resources that are starting.
+    pub(super) starting: Vec<String>,
+}
+
+impl Others {
+    /// Adds an operation.
+    pub fn add(&mut self, host: HostId, task: &str, resource: &str) {
+        self.load.entry(host).or_default().count(task, |count| count + 1);
+        self.starting.extend((task == "start").then(|| resource.to_owned()));
+    }
+}
+
 /// How many operations run on a host at a time: `node-action-limit`, else two for each of its cores; a busy host gets
 /// less, and always one.
 pub(super) fn on_host(settings: &DriverSettings, load: Option<&HostLoad>) -> usize {

@@ -84,6 +84,8 @@ impl Driver {
         }
         let active = || self.keys.values().chain(self.ready.ids());
         let starting = self.keys.values().filter_map(|id| pacing.subject(self.plan.action(*id)?, "start"));
+        let starting =
+            starting.chain(self.others.starting.iter().filter(|id| pacing.priorities.contains_key(*id)));
         let leaving = active()
             .filter_map(|id| self.plan.action(*id))
             .filter(|one| pacing.subject(one, "migrate_to").is_some());
@@ -95,6 +97,8 @@ impl Driver {
                 .filter(|host| pacing.draining.contains(host))
                 .collect(),
         };
+        let migrates = |host: &&HostId| self.others.load.get(host).is_some_and(|load| load.migrations > 0);
+        traffic.migrating.extend(pacing.draining.iter().filter(migrates));
         // The next migration may wait for one that is just arriving.
         if active()
             .filter_map(|id| self.plan.action(*id))
@@ -108,10 +112,13 @@ impl Driver {
     pub(super) fn paced(&self, action: &Action, host: HostId) -> Option<WaitingFor> {
         let pacing = &self.settings.pacing;
         let [starts, stops] = ["start", "stop"].map(|task| pacing.subject(action, task).is_some());
+        let priority = |vm: &String| pacing.priorities.get(vm);
+        let own = pacing.subject(action, "start").and_then(priority);
         if stops && self.ends_migration(action) {
             None
-        } else if (starts || stops)
-            && self.ranks.get(&action.id).is_some_and(|rank| Some(*rank) < self.traffic.top_rank)
+        } else if starts && self.others.starting.iter().any(|other| priority(other) > own)
+            || (starts || stops)
+                && self.ranks.get(&action.id).is_some_and(|rank| Some(*rank) < self.traffic.top_rank)
         {
             Some(WaitingFor::Priority)
         } else if starts && (1..=self.traffic.booting).contains(&pacing.start_limit) {

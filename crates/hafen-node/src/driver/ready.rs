@@ -9,18 +9,24 @@ use hafen_scheduler::Action;
 use super::waiting::limited_host;
 
 /// One queue for each host, so that the actions of a busy host are not looked at; and one for those that no limit holds back. Each is
-/// ordered by priority, then by number.
+/// ordered by priority, then by number. Recovery goes before the stops and migrations of drains and moves.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Ready(BTreeMap<Option<HostId>, BTreeSet<(Reverse<i32>, u32)>>);
+pub(super) struct Ready(BTreeMap<Option<HostId>, BTreeSet<(Rank, u32)>>);
+
+type Rank = (Reverse<i32>, bool);
+
+fn rank(action: &Action) -> Rank {
+    (Reverse(action.priority), super::limits::is_departure(action.task()))
+}
 
 impl Ready {
     pub(super) fn add(&mut self, action: &Action) {
-        self.0.entry(limited_host(action)).or_default().insert((Reverse(action.priority), action.id));
+        self.0.entry(limited_host(action)).or_default().insert((rank(action), action.id));
     }
 
     pub(super) fn remove(&mut self, action: &Action) {
         if let Some(queue) = self.0.get_mut(&limited_host(action)) {
-            queue.remove(&(Reverse(action.priority), action.id));
+            queue.remove(&(rank(action), action.id));
         }
     }
 

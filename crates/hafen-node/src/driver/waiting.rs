@@ -128,11 +128,12 @@ impl Driver {
     pub(super) fn held_back(&self, id: u32) -> Option<WaitingFor> {
         let action = self.plan.action(id)?;
         let host = limited_host(action)?;
-        let migrations = self.load.get(&host).map_or(0, |load| load.migrations);
+        let migrations: usize = self.loads_on(host).map(|load| load.migrations).sum();
+        let departs = limits::is_departure(action.task());
         let reached = |limit: i64| limit >= 0 && i64::try_from(migrations).is_ok_and(|load| load >= limit);
-        if self.is_batch_full() {
+        if self.is_batch_full(departs) {
             Some(WaitingFor::BatchLimit)
-        } else if self.is_full(host) {
+        } else if self.is_full(host, departs) {
             Some(WaitingFor::HostLimit(host))
         } else if is_migration(action.task()) && reached(self.settings.migration_limit) {
             Some(WaitingFor::MigrationLimit(host))
@@ -141,14 +142,22 @@ impl Driver {
         }
     }
 
-    pub(super) fn is_batch_full(&self) -> bool {
-        let all = || self.load.values().map(|load| load.operations).sum::<usize>();
+    fn loads_on(&self, host: HostId) -> impl Iterator<Item = &limits::Load> {
+        self.load.get(&host).into_iter().chain(self.others.load.get(&host))
+    }
+
+    /// Whether no place is free in the cluster. Unless the user set the limit, stops and migrations hold up only others that `depart`.
+    pub(super) fn is_batch_full(&self, departs: bool) -> bool {
+        let loads = || self.load.values().chain(self.others.load.values());
+        let all = || loads().map(|load| load.places(departs || self.settings.batch_limit > 0)).sum::<usize>();
         limits::in_all(&self.settings, &self.loads).is_some_and(|limit| all() >= limit)
     }
 
-    pub(super) fn is_full(&self, host: HostId) -> bool {
-        self.load.get(&host).map_or(0, |load| load.operations)
-            >= limits::on_host(&self.settings, self.loads.get(&host))
+    /// The same for a host.
+    pub(super) fn is_full(&self, host: HostId, departs: bool) -> bool {
+        let taken =
+            self.loads_on(host).map(|load| load.places(departs || self.settings.node_action_limit > 0));
+        taken.sum::<usize>() >= limits::on_host(&self.settings, self.loads.get(&host))
     }
 }
 

@@ -78,7 +78,7 @@ fn refusal(situation: &Situation<'_>, device: FencingDevice<'_>, uname: &str) ->
         return Some("counts only with stonith-watchdog-timeout".to_owned());
     }
     if device.is_watchdog() && !situation.has_watchdog {
-        return Some("does not count for a remote node".to_owned());
+        return Some("counts only for a host that feeds one".to_owned());
     }
     if device.is_watchdog() && !situation.majority {
         return Some(NO_MAJORITY.to_owned());

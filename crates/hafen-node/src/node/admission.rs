@@ -74,9 +74,7 @@ impl Node {
             Ok(permit) => permit,
             Err(refused) => {
                 let why = self.order_refused(&refused);
-                if let Some(driver) = &mut self.planner.driver {
-                    driver.given_up(&order.transition_key, why);
-                }
+                self.planner.drivers().for_each(|driver| driver.given_up(&order.transition_key, why.clone()));
                 return;
             }
         };
@@ -184,6 +182,8 @@ impl Node {
             && plans(&|id, task| task == "start" && remotes.contains_key(id) && self.is_doubted(id))
         {
             Waiver::BeforeConnection.write(order);
+        } else if self.lost_hosts_are_known() {
+            Waiver::LostAreKnown.write(order);
         }
     }
 

@@ -221,6 +221,12 @@ impl Node {
         let Some(record) = self.replica.change(in_order).hosts.get_mut(&from.host) else { return };
         record.status.results_through = result.sequence;
         let uname = result.order.place.as_ref().unwrap_or(&record.uname).clone();
+        let was_pending = record.status.of_order(&result.order).is_some_and(|status| {
+            status
+                .resources
+                .get(&result.order.resource)
+                .is_some_and(|one| one.pending.contains_key(&result.order.operation_key))
+        });
         let consequence = is_for_history
             .then(|| history::record_result(&mut record.status, result, &uname, start_failure_is_fatal));
         if consequence.as_ref().is_some_and(|consequence| consequence.changed) {
@@ -264,7 +270,12 @@ impl Node {
         match matched {
             Matched::Unknown if consequence.changed => {
                 self.end_unplanned_migration(result);
-                self.request_replan(position, cause());
+                let was_awaited = self.planner.planned_around.contains(&order.transition_key)
+                    || was_pending && order.interval_ms > 0;
+                match was_awaited && !consequence.failed {
+                    true => self.planner.plan_again(cause()),
+                    false => self.request_replan(position, cause()),
+                }
             }
             Matched::Failed(_) if consequence.changed => self.planner.step_failed(cause()),
             _ => {}
@@ -376,6 +387,7 @@ impl Node {
         record.state = HostState::Unclean { cause: cause.clone() };
         let uname = record.uname.clone();
         let event = self.log_loss(&uname, &Loss::Unclean, &cause);
+        self.planner.hurry();
         self.request_replan(position, Cause::of_event(format!("{uname}: {cause}"), event));
     }
 

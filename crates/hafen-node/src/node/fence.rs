@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use hafen_protocol::message::{FenceResult, FenceStart, Message, ProofLevel};
+use hafen_protocol::message::{FenceReason, FenceResult, FenceStart, Message, ProofLevel, RING_RETURNS_MS};
 use hafen_protocol::{HostId, Incarnation};
 use hafen_scheduler::FenceAction;
 
@@ -127,7 +127,12 @@ impl Node {
         self.planner.fence_number += 1;
         let me = self.me();
         let id = format!("{}-{}-{}", me.host, me.incarnation.0, self.planner.fence_number);
+        let reason = self.fence_reason(target).filter(|_| origin.is_none() && choice.action != "on");
+        // The last attempt may have failed because the network was down. Now that it may be back, so may the target.
+        let pause_ms =
+            if reason == Some(FenceReason::Split) && attempt.failed > 0 { RING_RETURNS_MS } else { 0 };
         self.multicast(&Message::FenceStart(Box::new(FenceStart {
+            reason,
             id,
             target,
             target_uname: uname,
@@ -137,12 +142,42 @@ impl Node {
             cause,
             by,
             levels: choice.levels,
-            delay_ms: choice.delay_ms,
+            delay_ms: choice.delay_ms + pause_ms,
             origin,
             timeout_ms: choice.timeout_ms,
             wall_ms: self.now.wall_ms,
             transition_key,
         })))
+    }
+
+    fn fence_reason(&self, target: HostId) -> Option<FenceReason> {
+        match self.replica.hosts.get(&target).map(|record| &record.state) {
+            Some(HostState::Unclean { .. }) if self.majority_is_here() => Some(FenceReason::Lost),
+            Some(HostState::Unclean { .. }) => Some(FenceReason::Split),
+            Some(HostState::Member) | None => {
+                let failure = self.failure_that_fences(target).filter(|failure| failure.task == "stop")?;
+                Some(FenceReason::FailedStop(failure.resource.split(':').next()?.to_owned()))
+            }
+            Some(_) => None,
+        }
+    }
+
+    /// Whether a fencing that has not begun is needless, because its lost target is back with its state. The DLM waits for the
+    /// fencing of every host that it has lost.
+    #[must_use]
+    pub fn is_fencing_needless(&self, start: &FenceStart) -> bool {
+        let record = self.replica.hosts.get(&start.target);
+        let is_back =
+            record.is_some_and(|one| one.state == HostState::Member && one.boot_id == start.target_boot);
+        let has_dlm =
+            || self.replica.cib().primitives().any(|one| matches!(one.agent_type(), "dlm" | "controld"));
+        matches!(start.reason, Some(FenceReason::Lost | FenceReason::Split)) && is_back && !has_dlm()
+    }
+
+    /// Whether the last plan wanted a host fenced that no device would fence.
+    #[must_use]
+    pub fn lacks_fence_device(&self) -> bool {
+        !self.planner.unfenceable.is_empty()
     }
 
     /// Has a host fenced that a plan wants fenced, for that step of it. An error says why that cannot be done now.
@@ -176,6 +211,7 @@ impl Node {
             self.replica.configured.contains_key(*host) && self.replica.uname(**host) != uname
         };
         let here = ring.map_or(0, |ring| ring.iter().filter(others).count());
+        let is_disarmed = self.is_marked_disarmed(uname);
         let situation = Situation {
             cib: &cib,
             facts: &hafen_scheduler::fencing_facts(&cib, self.now.wall_ms / 1000),
@@ -183,11 +219,15 @@ impl Node {
             coordinator: self.me().host,
             members: &members,
             hosts: self.replica.hosts.len(),
-            has_watchdog: self.replica.node_by_name(uname) == self.replica.host_by_name(uname),
+            has_watchdog: self.replica.node_by_name(uname) == self.replica.host_by_name(uname)
+                && !is_disarmed,
             majority: here * 2 > self.replica.configured.len(),
             random: fence_devices::random_of(&self.settings.transition_uuid, self.planner.fence_number),
         };
-        fence_devices::choose(&situation, uname, action)
+        fence_devices::choose(&situation, uname, action).map_err(|why| match is_disarmed {
+            true => format!("{why}; its watchdog was disarmed when hafen was stopped there"),
+            false => why,
+        })
     }
 
     /// The fence devices that this host can look at without harm.
@@ -279,6 +319,7 @@ impl Node {
             timeout_ms: 0,
             wall_ms,
             transition_key: None,
+            reason: None,
         };
         if !self.multicast(&Message::FenceStart(Box::new(start))) {
             return false;
@@ -345,9 +386,7 @@ impl Node {
         let was_migrating = !self.replica.migrations_from(start.target).is_empty();
         let down = self.replica.change(in_order).fence_ended(result, minimum, meant);
         let is_remote = !self.replica.hosts.contains_key(&start.target);
-        if is_remote {
-            self.local.mark_dirty();
-        }
+        self.local.mark_dirty();
         let doer_is_gone = self.membership.view.as_ref().is_none_or(|view| !view.contains(start.by));
         if start.by == self.me() || doer_is_gone && self.is_coordinator() {
             self.alert_fencing(&start, result);
@@ -368,8 +407,10 @@ impl Node {
         // What was leaving the host is looked for at its target before it starts anywhere.
         // And what else the plan has for a remote node belongs to a session that is over.
         if !as_planned || (was_migrating || is_remote) && down.is_some() {
-            self.local.mark_dirty();
             self.request_replan(position, Cause::of_event(format!("fencing of {target} ended"), event));
+        }
+        if down.is_some() && self.planner.cause.is_some() {
+            self.planner.hurry();
         }
     }
 

@@ -15,8 +15,7 @@ use crate::replica::{FenceEntry, HostRecord, HostState};
 const HOSTS_SHOWN: usize = 5;
 
 impl Node {
-    /// Hosts that have to be fenced and cannot be. For a lost one all others wait, too: resources are started with
-    /// `requires=fencing`, unless they say otherwise.
+    /// Hosts that have to be fenced and cannot be.
     pub(super) fn unfenced_hosts(&self, advice_list: &mut AdviceList) -> Vec<ProtectionGap> {
         let lost = self.replica.hosts.iter();
         let lost = lost.filter(|(_, record)| matches!(record.state, HostState::Unclean { .. }));
@@ -32,8 +31,12 @@ impl Node {
             Some(ProtectionGap {
                 extent: GapExtent::Off,
                 what: format!(
-                    "{name} is lost, and {trouble}. Until it is known to be off, nothing of it is recovered and no resource is \
-                     started on any host"
+                    "{name} is lost, and {trouble}. Until it is known to be off, nothing of it is recovered and {}",
+                    if self.lost_hosts_are_known() {
+                        "nothing that depends on that is started"
+                    } else {
+                        "no resource is started on any host"
+                    }
                 ),
                 fix: format!("Mend its fence device. {way_out}"),
                 host: Some(name.clone()),
@@ -53,7 +56,7 @@ impl Node {
             Some(ProtectionGap {
                 extent: GapExtent::Off,
                 what: format!(
-                    "{host} has to be fenced, since {}, and {why}. Until then no resource is started on any host",
+                    "{host} has to be fenced, since {}, and {why}. Until then nothing of it is recovered",
                     words_of(&failure)
                 ),
                 fix: format!(

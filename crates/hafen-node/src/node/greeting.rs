@@ -184,9 +184,7 @@ impl Node {
             };
             self.log_loss(&name, &Loss::Silent, &format!("it {why}"));
         }
-        if let Some(driver) = &mut self.planner.driver {
-            driver.go_without(silent);
-        }
+        self.planner.drivers().for_each(|driver| driver.go_without(silent));
         let theirs = |start: &&FenceStart| silent.contains(&start.by.host);
         let lost: Vec<FenceStart> = self.replica.fencings.values().filter(theirs).cloned().collect();
         for (host, loss) in self.replica.change(in_order).go_without(silent) {

@@ -150,11 +150,17 @@ impl Node {
             self.order_step(host, step.action(), order);
         }
         // The next plan may come late, and may want the guest elsewhere: it would then restart it.
-        if self.planner.driver.as_ref().is_none_or(|driver| driver.aborted().is_some()) {
-            for (target, order) in self.replica.handed_over() {
-                if [order.host, target].iter().all(|&host| self.is_ready_for(host, &order.resource)) {
-                    self.order_step(target, "migrate_from", order);
-                }
+        let current = self.planner.driver.as_ref().filter(|driver| driver.aborted().is_none());
+        if current.is_some() && self.planner.planned_around.is_empty() && self.planner.cause.is_none() {
+            return;
+        }
+        let mut waiting = self.replica.handed_over();
+        waiting.retain(|(_, order)| {
+            current.is_none_or(|driver| !driver.has_open("migrate_from", &order.resource))
+        });
+        for (target, order) in waiting {
+            if [order.host, target].iter().all(|&host| self.is_ready_for(host, &order.resource)) {
+                self.order_step(target, "migrate_from", order);
             }
         }
     }

@@ -49,19 +49,17 @@ impl Node {
     /// The coordinator makes the next change of the configured hosts when the one before is acknowledged. When there is
     /// none, it notes whether the hosts' watchdogs are counted on, as Pacemaker does.
     pub(super) fn step_hosts(&mut self) {
-        if !self.quorate() || !self.membership.term_open || self.planner.hosts.said {
-            return;
-        }
-        if self.planner.hosts.applied_at.is_some_and(|position| !self.is_committed(position, false)) {
+        if !self.quorate() || !self.membership.term_open || self.own_change_is_open() {
             return;
         }
         let base = self.replica.cib();
         let change = self.next_host_change();
         let watchdog = self.replica.properties().watchdog_to_note;
-        if change.is_none() && watchdog.is_none() {
+        let disarmed = self.watchdog_edits();
+        if change.is_none() && watchdog.is_none() && disarmed.is_empty() {
             return;
         }
-        let mut next = base.clone();
+        let Ok(mut next) = hafen_protocol::client::edited(base, &disarmed) else { return };
         match &change {
             Some(HostChange::Join { host, uname }) => edits::put_node(&mut next, *host, uname),
             Some(HostChange::Remove { host }) => {
@@ -89,6 +87,12 @@ impl Node {
             wall_ms: self.now.wall_ms,
         };
         self.planner.hosts.said = self.multicast(&Message::Change(Box::new(message)));
+    }
+
+    /// Whether such a change is not on enough disks yet.
+    pub(super) fn own_change_is_open(&self) -> bool {
+        let Hosts { said, applied_at } = self.planner.hosts;
+        said || applied_at.is_some_and(|position| !self.is_committed(position, false))
     }
 
     fn next_host_change(&self) -> Option<HostChange> {

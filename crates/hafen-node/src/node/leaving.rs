@@ -41,14 +41,17 @@ impl Node {
             |record: &HostRecord| matches!(record.state, HostState::DaemonLost | HostState::Joining);
         let mut silent =
             self.replica.hosts.iter().filter(|(other, record)| **other != host && is_silent(record));
-        silent.find_map(|(_, other)| {
+        let shared = silent.find_map(|(_, other)| {
             // A daemon that was stopped may never come back, and a clone is meant to run on both.
             let was_stopped = other.status.attributes.contains_key(LEFT_RUNNING);
             let matters = |resource: &str| !was_stopped || self.replica.runs_once(resource);
             let resource =
                 status.claims.raised().find(|one| other.status.claims.may_run(one) && matters(one))?;
             Some(format!("{name} cannot leave yet: it runs {resource}, and {} may run it, too", other.uname))
-        })
+        });
+        let why =
+            format!("{name} cannot leave yet: the others first record that its watchdog will be disarmed");
+        shared.or_else(|| self.awaits_disarming(host).then_some(why))
     }
 
     pub(super) fn member_leaves(&mut self, in_order: InOrder, from: MemberId, position: u64) {
@@ -67,6 +70,8 @@ impl Node {
                 record.status.attributes.insert(LEFT_RUNNING.to_owned(), left.join(", "));
             }
         }
+        self.planner.disarming.remove(&from.host);
+        self.local.mark_dirty();
         let name = self.replica.uname(from.host);
         let event = self.log(events::left(&name, &left));
         if from == self.me() {
@@ -81,7 +86,7 @@ impl Node {
     }
 
     /// The resources that may keep running on a host that leaves. A fence device has nothing that could run twice.
-    fn left_behind(&self, host: HostId) -> Vec<String> {
+    pub(super) fn left_behind(&self, host: HostId) -> Vec<String> {
         let Some(HostRecord { status, .. }) = self.replica.hosts.get(&host) else { return Vec::new() };
         let is_device =
             |name: &str| self.replica.cib().resource(name).is_some_and(|one| one.is_fencing_device());

@@ -3,7 +3,7 @@
 use hafen_cib::Cib;
 
 use super::Node;
-use crate::replica::HostState;
+use crate::replica::{HostState, Replica};
 use crate::status_xml;
 
 impl Node {
@@ -31,6 +31,10 @@ impl Node {
 
     /// The whole CIB: the configuration, and the status as this member knows it.
     pub fn live_cib(&self) -> Cib {
+        self.cib_of(&self.replica)
+    }
+
+    fn cib_of(&self, replica: &Replica) -> Cib {
         let mut cib = self.replica.cib().clone();
         let root = cib.root().node();
         let quorate = if self.quorate() { "1" } else { "0" };
@@ -42,14 +46,14 @@ impl Node {
             // What no-quorum-policy=fence looks at: quorum was lost, it is not just awaited.
             cib.document_mut().set_attribute(root, "no-quorum-panic", "true");
         }
-        let snapshots = self.replica.hosts.iter().map(|(&host, record)| status_xml::HostSnapshot {
+        let snapshots = replica.hosts.iter().map(|(&host, record)| status_xml::HostSnapshot {
             host,
             uname: &record.uname,
             host_state: &record.state,
             status: &record.status,
         });
         status_xml::write(&mut cib, snapshots);
-        status_xml::write_remotes(&mut cib, &self.replica);
+        status_xml::write_remotes(&mut cib, replica);
         cib
     }
 
@@ -69,13 +73,19 @@ impl Node {
     /// host joined does not know it, and what the host runs would start a second time elsewhere. And without those that are no
     /// hosts here: they would be fenced for ever.
     pub fn planning_cib(&self) -> Cib {
-        let mut cib = self.live_cib();
+        self.planning_cib_of(&self.replica)
+    }
+
+    /// The same with the status of another replica.
+    pub(super) fn planning_cib_of(&self, replica: &Replica) -> Cib {
+        let mut cib = self.cib_of(replica);
         let known = |state: &HostState| !matches!(state, HostState::Unseen | HostState::Down { .. });
         let records = self.replica.hosts.iter().filter(|(_, record)| known(&record.state));
         let hosts = records.map(|(&host, record)| (host, record.uname.clone())).collect();
         crate::edits::ensure_nodes(&mut cib, &hosts);
         self.strangers().iter().for_each(|(id, _)| crate::edits::drop_node(&mut cib, id));
         self.pause_connections(&mut cib);
+        self.block_failing_stops(&mut cib);
         cib
     }
 }

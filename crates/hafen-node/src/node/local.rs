@@ -9,6 +9,7 @@ use hafen_protocol::message::{Execute, FenceResult, HostStatus, Message, Operati
 use serde::{Deserialize, Serialize};
 
 use super::Node;
+use super::recall::HostsOff;
 use crate::api::{Identity, Output};
 use crate::events;
 use crate::history;
@@ -37,6 +38,9 @@ pub struct Checkpoint {
     /// Whether this boot is to end by the host's own watchdog.
     #[serde(default)]
     pub doomed: bool,
+    /// The other hosts that were off.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hosts_off: Option<HostsOff>,
 }
 
 impl Checkpoint {
@@ -72,6 +76,8 @@ pub(super) struct Local {
     doomed: bool,
     /// Others say that this host was removed while it was off.
     removed: bool,
+    /// What the previous daemon knew, until this one's first view.
+    pub(super) hosts_off: Option<HostsOff>,
     leaving: bool,
     leaving_said: bool,
     changed: bool,
@@ -93,6 +99,7 @@ impl Local {
             local.was_seasoned = recalled.seasoned;
             local.seen_quorum = recalled.seen_quorum;
             local.doomed = recalled.doomed;
+            local.hosts_off = recalled.hosts_off;
             local.recurring =
                 recalled.recurring.into_iter().map(|order| (recurring_key(&order), order)).collect();
         }
@@ -461,6 +468,7 @@ impl Node {
             seasoned: self.replica.seasoned || self.local.was_seasoned,
             seen_quorum: self.local.seen_quorum,
             doomed: self.local.doomed,
+            hosts_off: self.local.hosts_off.clone().or_else(|| self.hosts_off()),
         };
         self.outputs.push_back(Output::Remember(Box::new(remembered)));
     }

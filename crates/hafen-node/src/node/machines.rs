@@ -1,5 +1,7 @@
 //! What plans do for virtual machines beyond Pacemaker's rules: definitions, start order, drains, and the shutdown of all hosts.
 
+use std::collections::BTreeSet;
+
 use hafen_cib::Cib;
 use hafen_protocol::HostId;
 use hafen_protocol::handover::is_kept_by;
@@ -23,7 +25,7 @@ impl Node {
         self.replica.hosts.values().filter(|record| record.state == HostState::Member)
     }
 
-    fn stops_all(&self) -> bool {
+    pub(super) fn stops_all(&self) -> bool {
         self.present_hosts().any(|record| record.status.attributes.contains_key(SHUTDOWN_ALL))
     }
 
@@ -74,7 +76,12 @@ impl Node {
     pub(super) fn end_overdue_drains(&self, cib: &mut Cib) {
         for (_, record) in self.replica.hosts.iter().filter(|(host, _)| self.drain_left_ms(**host) == Some(0))
         {
-            for resource in record.status.claims.raised() {
+            let active = record.status.resources.iter().filter(|(_, one)| history::is_active(one));
+            for resource in active
+                .map(|(name, _)| name.as_str())
+                .chain(record.status.claims.raised())
+                .collect::<BTreeSet<_>>()
+            {
                 switch_off(cib, resource.split(':').next().unwrap_or(resource), "allow-migrate");
             }
         }

@@ -119,11 +119,14 @@ impl Node {
             origin: Some(origin.to_string()),
             wall_ms,
             transition_key: None,
+            reason: None,
         };
         let outcome = Ok(ProofLevel::Human);
         let result = FenceResult { id, outcome, device: None, tried: Vec::new(), took_ms: 0, wall_ms };
         self.replica.change(in_order).keep_fencing(FenceEntry { start, result });
         self.request_replan(position, Cause::of_event(format!("{name} is off, a human says"), event));
+        self.planner.hurry();
+        self.local.mark_dirty();
         true
     }
 

@@ -1,10 +1,13 @@
 //! What stays away: daemons that do not come back or do not catch up, orders and fencings that nobody answers.
 
+use std::collections::BTreeSet;
+
 use hafen_protocol::HostId;
 use hafen_protocol::client::LEFT_RUNNING;
-use hafen_protocol::message::{FenceResult, Message};
+use hafen_protocol::message::{Execute, FenceResult, Message};
 
 use super::Node;
+use crate::driver::Driver;
 use crate::events;
 use crate::replica::{HostRecord, HostState};
 
@@ -124,19 +127,27 @@ impl Node {
         lost.chain(under_way).min()
     }
 
-    /// Whether what an earlier plan ordered has ended. A host that never answers becomes unclean.
-    pub(super) fn earlier_orders_ended(&mut self) -> bool {
-        if self.replica.awaited_operations(self.quorate()) == 0 {
-            self.planner.awaiting_since.clear();
-            return true;
+    /// A host that never reports the end of an order becomes unclean. While a plan waits for an order, its own deadline applies.
+    pub(super) fn step_overdue_orders(&mut self) {
+        let planner = &self.planner;
+        if planner.cause.is_none() && planner.planned_around.is_empty() {
+            return self.planner.awaiting_since.clear();
         }
+        let drivers = planner.driver.iter().chain(&planner.earlier);
+        let driven: BTreeSet<String> = drivers.flat_map(Driver::in_flight).map(str::to_owned).collect();
+        let has_quorum = self.quorate();
         // Each order has its own time. One that follows a long one, as `migrate_from` does, is not late for that.
         let (before, now_ms) = (std::mem::take(&mut self.planner.awaiting_since), self.now.monotonic_ms);
         let mut overdue = Vec::new();
         for (&host, record) in
             self.replica.hosts.iter().filter(|(_, record)| record.state == HostState::Member)
         {
-            for order in record.status.orders().filter(|order| order.interval_ms == 0) {
+            let is_awaited = |order: &&Execute| {
+                order.interval_ms == 0
+                    && !driven.contains(&order.transition_key)
+                    && !self.replica.is_in_vain(order, has_quorum)
+            };
+            for order in record.status.orders().filter(is_awaited) {
                 let since = before.get(&order.transition_key).copied().unwrap_or(now_ms);
                 self.planner.awaiting_since.insert(order.transition_key.clone(), since);
                 if now_ms > since + order.timeout_ms + ANSWER_MARGIN_MS {
@@ -154,6 +165,5 @@ impl Node {
                 self.planner.declared.insert(host);
             }
         }
-        false
     }
 }

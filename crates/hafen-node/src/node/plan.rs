@@ -1,16 +1,20 @@
 //! The coordinator's part: when to plan, and what.
 
+use hafen_cib::Cib;
 use hafen_protocol::HostId;
 use hafen_protocol::handover;
 use hafen_protocol::message::{Change, Lineage, Message};
+use hafen_scheduler::Plan;
 
 use super::Node;
+use super::in_flight::{Operation, load_of};
 use super::overdue::ANSWER_MARGIN_MS;
 use crate::api::Output;
 use crate::driver::{Command, Driver, DriverSettings};
 use crate::events::{self, Transition};
 use crate::properties;
 use crate::replica::HostState;
+use crate::testing::Mistake;
 
 /// A plan that does the same as the one before is held back, at first this long, in milliseconds.
 pub(super) const REPEAT_PAUSE_MS: u64 = 1_000;
@@ -32,11 +36,13 @@ impl Node {
             return;
         }
         self.step_operator_fencings();
+        self.step_earlier_drivers();
+        self.step_earlier_operations();
         self.step_driver();
         self.step_handovers();
+        self.step_overdue_orders();
         self.step_schedule();
         self.step_driver();
-        self.step_early_fencing();
     }
 
     /// Proposes a term, and opens it when enough disks have promised it.
@@ -110,7 +116,8 @@ impl Node {
         }
         let since = *self.planner.ready_since.get_or_insert(self.now.monotonic_ms);
         let is_here = |host: &HostId| {
-            self.replica.hosts.get(host).is_some_and(|record| record.state == HostState::Member)
+            let state = self.replica.hosts.get(host).map(|record| &record.state);
+            matches!(state, Some(HostState::Member | HostState::Down { .. }))
         };
         let all_here = self.replica.configured.keys().all(is_here);
         let waited = self.now.monotonic_ms >= since.saturating_add(self.startup_wait_ms());
@@ -155,49 +162,71 @@ impl Node {
         (!known).then(|| format!("{name} has not seen quorum since its daemon started"))
     }
 
-    /// Plans, when there is a reason and nothing of an earlier plan is under way.
-    fn step_schedule(&mut self) {
-        if self.planner.recheck_at.is_some_and(|at| self.now.monotonic_ms >= at) {
-            // What is under way may keep the next plan waiting: the time has passed for good.
-            self.planner.recheck_at = None;
-            if self.planner.cause.is_none() {
-                self.planner.cause = Some("time has passed".into());
-            }
+    /// The operations in flight to plan around, if a plan is due.
+    fn plan_is_due(&mut self) -> Option<Vec<Operation>> {
+        let now_ms = self.now.monotonic_ms;
+        if self.planner.recheck_at.take_if(|at| now_ms >= *at).is_some() && self.planner.cause.is_none() {
+            self.planner.cause = Some("time has passed".into());
         }
-        // Without quorum a fencing that hangs must not keep resources from being stopped.
-        let fences = !self.replica.fencings.is_empty() && self.quorate();
-        if self.planner.driver.is_some() || self.planner.cause.is_none() || fences {
-            return;
+        self.planner.cause.as_ref()?;
+        if now_ms < self.planner.due_ms()
+            || self.quorum_pause_ends().is_some()
+            || self.awaited_host().is_some()
+        {
+            return None;
         }
-        if self.now.monotonic_ms < self.planner.due_ms() || self.quorum_pause_ends().is_some() {
-            return;
+        // The shutdown of all hosts goes by priority, which holds only within a plan.
+        let may_overlap = self.planner.may_overlap(now_ms) && !(self.stops_all() && self.quorate());
+        if self.planner.driver.is_some() && !may_overlap {
+            return None;
         }
-        if self.awaited_host().is_some() {
-            return;
-        }
-        // What is ordered and not heard yet is not in the state: it would be ordered once more.
+        // An order that has not been delivered is not in the state yet, and would be given again.
         let unheard = self.membership.unheard_orders > 0;
-        if self.step_possible_doubles() || unheard || !self.earlier_orders_ended() {
-            return;
+        if self.step_possible_doubles() || unheard {
+            return None;
         }
-        let Some(cause) = self.planner.cause.take() else { return };
-        let mut cib = self.planning_cib();
-        let now = self.now.epoch_seconds();
+        self.retire_driver();
+        let operations = self.earlier_operations();
+        (may_overlap || operations.is_empty() && self.planner.earlier.is_empty()).then_some(operations)
+    }
+
+    /// Decides what to do, with all that the node adds to the scheduler's rules. Returns the scheduler's input, too.
+    fn make_plan(&mut self, operations: &[Operation]) -> (Cib, Plan) {
+        let mut cib = if operations.is_empty() { self.planning_cib() } else { self.planning_cib_in_flight() };
         self.end_overdue_drains(&mut cib);
         self.free_stops(&mut cib);
-        let mut plan = self.plan_around_failed_migrations(&mut cib, now);
+        self.stop_if_suicide_fails(&mut cib);
+        let mut plan = self.plan_around_failed_migrations(&mut cib, self.now.epoch_seconds());
         self.ask_remotes_first(&mut plan);
+        self.skip_waits_for_room(&mut plan);
+        self.planner.has_held_back = self.hold_back(&mut plan, operations);
         self.look_first(&mut plan);
         #[cfg(feature = "mistakes")]
         self.sabotage_plan(&mut plan);
+        if self.makes(Mistake::WaitForAll) && !operations.is_empty() {
+            plan.actions.retain(|action| action.task() == "stonith" && action.inputs.is_empty());
+            self.planner.has_held_back = true;
+        }
+        (cib, plan)
+    }
+
+    /// Plans, when there is a reason.
+    fn step_schedule(&mut self) {
+        let Some(operations) = self.plan_is_due() else { return };
+        let Some(cause) = self.planner.cause.take() else { return };
+        let (now, (cib, plan)) = (self.now.epoch_seconds(), self.make_plan(&operations));
+        self.planner.overlap_at = None;
+        self.planner.planned_around = operations.iter().map(|one| one.key.clone()).collect();
         self.planner.warnings = plan.warnings.clone();
         self.planner.unfenceable.clear();
         let interval_ms = properties::recheck_interval_ms(self.replica.cib());
         let due_ms = plan.recheck_after.map_or(interval_ms, |seconds| seconds.max(1) * 1000);
         let recheck_ms = due_ms.min(interval_ms);
         self.planner.recheck_at = Some(self.now.monotonic_ms + recheck_ms);
-        self.planner.awaiting_since.clear();
         if plan.is_empty() {
+            if !operations.is_empty() {
+                return;
+            }
             let position = self.membership.position;
             self.multicast(&Message::Settled { position });
             if self.planner.settled_said.replace(position).is_none() {
@@ -235,7 +264,7 @@ impl Node {
         };
         self.planner.started_at_ms = self.now.monotonic_ms;
         match Driver::start(plan, properties) {
-            Ok(driver) => self.planner.driver = Some(driver),
+            Ok(driver) => self.planner.driver.insert(driver).set_others(load_of(&operations)),
             Err(error) => {
                 let event = self.transition(number).refused(&error);
                 self.log_plan_ended(event, Vec::new());
@@ -270,11 +299,11 @@ impl Node {
             planner.cause.as_ref().map(|_| planner.due_ms()).filter(|&at| at > self.now.monotonic_ms);
         let overdue =
             (!planner.awaiting_since.is_empty()).then(|| self.now.monotonic_ms + ANSWER_MARGIN_MS / 4);
-        let driver = planner.driver.as_ref().and_then(Driver::poll_timeout);
-        let early = planner.fences_early_at().filter(|at| *at > self.now.monotonic_ms);
+        let driver = planner.driver.iter().chain(&planner.earlier).filter_map(Driver::poll_timeout).min();
+        let overlap = planner.overlap_at.filter(|at| *at > self.now.monotonic_ms);
         let pause = self.quorum_pause_ends();
         let step = planner.handover_pauses.values().copied().filter(|at| *at > self.now.monotonic_ms).min();
-        [lost, start, held_back, pause, step, overdue, driver, early, planner.recheck_at]
+        [lost, start, held_back, pause, step, overdue, driver, overlap, planner.recheck_at]
             .into_iter()
             .flatten()
             .min()

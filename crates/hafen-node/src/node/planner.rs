@@ -13,13 +13,23 @@ use crate::driver::{Driver, Matched, Outcome, WaitingFor};
 /// keep a large cluster busy with nothing else.
 const GATHER_MS: u64 = 50;
 
-/// No time on the monotonic clock.
-pub(super) const NEVER: u64 = u64::MAX;
+/// A plan waits this long for operations in flight to end, in milliseconds. Most do, and a plan for each result would cost too much.
+const OVERLAP_AFTER_MS: u64 = 1_000;
 
 /// What the coordinator is doing. Every member keeps it; only the coordinator plans.
 #[derive(Debug, Default)]
 pub(super) struct Planner {
     pub(super) driver: Option<Driver>,
+    /// Aborted plans that only wait for their operations, finish their migrations and send their notifications.
+    pub(super) earlier: Vec<Driver>,
+    /// The keys of the operations in flight that do not belong to the current plan.
+    pub(super) planned_around: BTreeSet<String>,
+    /// Whether the last plan lacks actions that had to wait.
+    pub(super) has_held_back: bool,
+    /// When the next plan is made although operations are in flight, on the monotonic clock.
+    pub(super) overlap_at: Option<u64>,
+    /// The hosts that are about to leave with resources and disarm their watchdogs.
+    pub(super) disarming: BTreeSet<HostId>,
     /// The machines that earlier plans have started, and until when they count as booting.
     pub(super) booting: BTreeMap<String, u64>,
     /// Why a new plan is needed.
@@ -55,8 +65,7 @@ pub(super) struct Planner {
     pub(super) settled_said: Option<u64>,
     pub(super) recheck_at: Option<u64>,
     pub(super) not_before: u64,
-    /// When lost hosts may be fenced before the plan for this cause, on the monotonic clock; `NEVER`: they were.
-    pub(super) early_at: u64,
+
     /// Until when updates of attributes are gathered, where they are the only cause.
     pub(super) gathers_until: u64,
     pub(super) started_at_ms: u64,
@@ -125,9 +134,28 @@ impl Planner {
         self.gathers_until = gathers_until;
     }
 
-    /// When lost hosts may be fenced for what has happened, although the plan for it has to wait.
-    pub(super) fn fences_early_at(&self) -> Option<u64> {
-        self.cause.as_ref().filter(|_| self.early_at != NEVER).map(|_| self.early_at.max(self.due_ms()))
+    /// The current plan and the earlier ones.
+    pub(super) fn drivers(&mut self) -> impl Iterator<Item = &mut Driver> {
+        self.driver.iter_mut().chain(&mut self.earlier)
+    }
+
+    /// The next plan does not wait for operations in flight, because a host was lost or is known to be off.
+    pub(super) fn hurry(&mut self) {
+        self.overlap_at = Some(0);
+    }
+
+    /// Whether the next plan has waited long enough for operations in flight. The wait begins with the first call.
+    pub(super) fn may_overlap(&mut self, now_ms: u64) -> bool {
+        now_ms >= *self.overlap_at.get_or_insert(now_ms + OVERLAP_AFTER_MS)
+    }
+
+    /// More can be done now. The current plan goes on until the next one is made.
+    pub(super) fn plan_again(&mut self, cause: impl Into<Cause>) {
+        self.gathers_until = 0;
+        self.repeats = 0;
+        self.last_plan.clear();
+        self.not_before = 0;
+        self.join(cause.into());
     }
 
     /// When the cause that there is may be planned for.
@@ -138,21 +166,22 @@ impl Planner {
     /// Something happened that the plan does not know of: it is aborted, and `step_schedule` makes the next one when it is due.
     pub(super) fn request_replan(&mut self, cause: impl Into<Cause>) {
         let cause = cause.into();
-        self.gathers_until = 0;
         if let Some(driver) = &mut self.driver {
             driver.abort(&cause.text);
         }
-        self.repeats = 0;
-        self.last_plan.clear();
-        self.not_before = 0;
-        self.early_at = 0;
-        self.join(cause);
+        self.plan_again(cause);
     }
 
     /// An operation ended. Answers what that is to the plan.
     pub(super) fn operation_ended(&mut self, result: &OperationResult) -> Matched {
-        let Some(driver) = &mut self.driver else { return Matched::Unknown };
-        driver.operation_ended(&result.order.transition_key, result.rc, result.op_status)
+        let ended = |driver: &mut Driver| {
+            driver.operation_ended(&result.order.transition_key, result.rc, result.op_status)
+        };
+        // The failure of an earlier plan's operation is news to the current one.
+        if self.earlier.iter_mut().any(|driver| ended(driver) == Matched::AsPlanned) {
+            return Matched::AsPlanned;
+        }
+        self.driver.as_mut().map_or(Matched::Unknown, ended)
     }
 
     /// A step of the plan failed. The next plan may well be the same: it is held back then, unlike after what came from outside.
@@ -169,8 +198,7 @@ impl Planner {
 
     /// A step of the plan that is not an operation ended.
     pub(super) fn step_ended(&mut self, transition_key: &str, outcome: Outcome) -> bool {
-        let Some(driver) = &mut self.driver else { return false };
-        driver.completed(transition_key, outcome) == Matched::AsPlanned
+        self.drivers().any(|driver| driver.completed(transition_key, outcome.clone()) == Matched::AsPlanned)
     }
 
     /// What keeps the cluster from being settled.

@@ -4,6 +4,7 @@ use hafen_protocol::client::{FailedOperation, TransitionReport, UNDER_WAY_MAXIMU
 use hafen_scheduler::{Action, ActionKind, TransitionKey};
 
 use super::Node;
+use super::in_flight::{FENCING, Operation};
 use crate::driver::{Driver, WaitingFor};
 use crate::history;
 
@@ -11,8 +12,18 @@ impl Node {
     /// The coordinator knows its plan; any other member what it has heard to be ordered.
     pub(super) fn transition_report(&self) -> Option<TransitionReport> {
         match &self.planner.driver {
-            Some(driver) if self.is_coordinator() => Some(of_driver(driver)),
-            _ if self.is_coordinator() => None,
+            Some(driver) if self.is_coordinator() => {
+                let mut report = of_driver(driver);
+                report.under_way.extend(
+                    self.earlier_operations()
+                        .iter()
+                        .filter(|one| one.task != FENCING)
+                        .map(Operation::describe),
+                );
+                report.under_way.truncate(UNDER_WAY_MAXIMUM);
+                Some(report)
+            }
+            _ if self.is_coordinator() && self.earlier_operations().is_empty() => None,
             _ => self.orders_under_way(),
         }
     }
@@ -97,7 +108,7 @@ fn fencing(target: &str, action: &str) -> String {
     format!("fencing of {target} ({action})")
 }
 
-fn operation(task: &str, interval_ms: u64, resource: &str, host: &str) -> String {
+pub(super) fn operation(task: &str, interval_ms: u64, resource: &str, host: &str) -> String {
     let task = if task == "monitor" && interval_ms == 0 { "probe" } else { task };
     format!("{task} of {resource} on {host}")
 }

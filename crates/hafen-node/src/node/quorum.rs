@@ -135,6 +135,7 @@ impl Node {
             && self.quorum.quorate() == Some(true)
         {
             self.quorate_ring = self.quorate_ring.max(view.ring.sequence);
+            self.local.mark_dirty();
             if view.hosts.len() > 1 {
                 self.local.seen_quorum_with_others();
             }

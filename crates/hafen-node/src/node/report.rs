@@ -103,6 +103,11 @@ impl Node {
                 Some(start) => format!("fencing of {}", start.target_uname),
                 None => self.lost_host().map_or_else(
                     || match self.is_coordinator() {
+                        true if self.planner.driver.is_none()
+                            && let Some(first) = self.earlier_operations().first() =>
+                        {
+                            format!("the {}", first.describe())
+                        }
                         true => self.planner.waiting_for(),
                         false => self.under_way().unwrap_or_else(|| "the coordinator's plan".to_owned()),
                     },
@@ -273,7 +278,8 @@ impl Node {
                     doing = Some(order.task.clone());
                 }
                 if let Some(record) = history::told_failure(history) {
-                    blocked |= record.task == "stop" && !self.fencing_enabled();
+                    blocked |= record.task == "stop"
+                        && (!self.fencing_enabled() || self.fenced_too_often().any(|one| one == id));
                     let why = because(&record.exit_reason);
                     let text = format!("{} ended with {} on {}{why}", record.task, record.rc, record.on_node);
                     // What was done says more than what a probe found, as where an agent is not installed.
@@ -353,6 +359,7 @@ impl Node {
         lines.extend(fence_devices::warnings(self.replica.cib()));
         lines.extend(self.failed_devices());
         lines.extend(self.refusal_lines());
+        lines.extend(self.blocked_stop_warnings());
         lines.extend(self.copy_warnings());
         if has_remote_nodes(self.replica.cib()) || !self.replica.closed.is_empty() {
             lines.extend(left_alone(live, self.now.epoch_seconds()));

@@ -18,41 +18,74 @@ impl Node {
     /// Hands the plan's next steps to those who do them.
     pub(super) fn step_driver(&mut self) {
         let Some(mut driver) = self.planner.driver.take() else { return };
+        if !self.drive(&mut driver) {
+            // Its other operations may take minutes.
+            if let Some(why) = driver.aborted().filter(|_| self.planner.cause.is_none()) {
+                self.planner.cause = Some(why.into());
+            }
+            self.planner.driver = Some(driver);
+            return;
+        }
+        let event = self.end_plan(&driver);
+        if self.planner.cause.is_none() {
+            let text = format!("transition {} ended", driver.transition());
+            self.planner.cause = Some(Cause::of_event(text, event));
+        }
+        if self.makes(Mistake::ForgetToPlanAgain) {
+            self.planner.recheck_at = None;
+            self.planner.cause = None;
+        }
+        if driver.has_run_agents() && self.planner.repeats == 0 {
+            // The pause after a failed fencing does not hold for what follows from this plan's progress.
+            self.planner.not_before = 0;
+        }
+        if self.planner.started_at_ms == self.now.monotonic_ms {
+            // It ended in the instant in which it began: nothing else would wake the coordinator.
+            self.planner.hold_back_until(self.now.monotonic_ms + REPEAT_PAUSE_MS);
+        }
+    }
+
+    /// Lets earlier plans finish their migrations and notifications.
+    pub(super) fn step_earlier_drivers(&mut self) {
+        let mut earlier = std::mem::take(&mut self.planner.earlier);
+        earlier.retain_mut(|driver| !self.drive(driver));
+        self.planner.earlier = earlier;
+    }
+
+    /// Makes way for the next plan. The current one only finishes what it has begun.
+    pub(super) fn retire_driver(&mut self) {
+        let Some(mut driver) = self.planner.driver.take() else { return };
+        driver.retire(self.planner.cause.as_ref().map_or("", |cause| &cause.text));
+        self.end_plan(&driver);
+        self.planner.earlier.extend(Some(driver).filter(|driver| !driver.is_finished()));
+    }
+
+    /// Begins all steps that can begin. Returns whether nothing more will come of the plan.
+    fn drive(&mut self, driver: &mut Driver) -> bool {
         driver.set_loads(self.loads());
         for key in driver.handle_timeout(self.now) {
             self.log(events::overdue(&key));
         }
         while let Some(command) = driver.poll_action(self.now) {
-            if !self.fire(&mut driver, command) {
+            if !self.fire(driver, command) {
                 break;
             }
         }
-        let given_up = driver.aborted().is_some() && driver.awaits_only(|action| self.need_not_end(action));
-        if driver.is_finished() || given_up {
-            self.planner.booting = driver.booting().clone();
-            let number = self.planner.transition;
-            let event = self.transition(number).ended(driver.aborted(), driver.first_failure());
-            let causes = self.planner.cause.as_ref().map(|cause| cause.events.clone()).unwrap_or_default();
-            let event = self.log_plan_ended(event, causes);
-            if self.planner.cause.is_none() {
-                self.planner.cause = Some(Cause::of_event(format!("transition {number} ended"), event));
-            }
-            if self.makes(Mistake::ForgetToPlanAgain) {
-                self.planner.recheck_at = None;
-                self.planner.cause = None;
-            }
-            if self.planner.started_at_ms == self.now.monotonic_ms {
-                // It ended in the instant in which it began: nothing else would wake the coordinator.
-                self.planner.hold_back_until(self.now.monotonic_ms + REPEAT_PAUSE_MS);
-            }
-        } else {
-            self.planner.driver = Some(driver);
-        }
+        driver.is_finished()
+            || driver.aborted().is_some() && driver.awaits_only(|action| self.need_not_end(action))
+    }
+
+    /// Logs the end of the current plan. Returns the event's number.
+    fn end_plan(&mut self, driver: &Driver) -> u64 {
+        self.planner.booting = driver.booting().clone();
+        let event = self.transition(driver.transition()).ended(driver.aborted(), driver.first_failure());
+        let causes = self.planner.cause.as_ref().map(|cause| cause.events.clone()).unwrap_or_default();
+        self.log_plan_ended(event, causes)
     }
 
     /// Whether the next plan goes ahead of an action: of a call to a node that does not answer, and without quorum of a fencing and of
     /// the stop of that node's connection.
-    fn need_not_end(&self, action: &Action) -> bool {
+    pub(super) fn need_not_end(&self, action: &Action) -> bool {
         match (&action.kind, &action.node) {
             (ActionKind::Fence { .. }, _) => !self.quorate(),
             (ActionKind::Resource { .. }, Some(node)) if action.router.is_some() => {
@@ -136,6 +169,10 @@ impl Node {
             Command::Fence { target, action, transition_key, .. } => {
                 // A host that cannot be fenced keeps nobody from what has nothing to do with it.
                 if let Err(why) = self.fence_by_plan(target, action, Some(transition_key.clone())) {
+                    // The next attempt does not wait for the end of this plan.
+                    if !driver.is_only(&transition_key) && self.planner.not_before > self.now.monotonic_ms {
+                        self.planner.step_failed(why.as_str().into());
+                    }
                     driver.given_up(&transition_key, why);
                 }
                 true

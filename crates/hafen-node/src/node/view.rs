@@ -51,6 +51,7 @@ impl Node {
             self.lost = None;
         }
         self.gone_for_good.retain(|host| !view.hosts.contains(host));
+        self.recall_hosts_off(in_order, &view);
         self.meet_hosts_that_were_off(in_order, &view);
         let lost = self.lost_from(&view);
         for (host, loss) in self.replica.change(in_order).enter_view(&view) {
@@ -323,12 +324,15 @@ impl Node {
         self.met_majority |= self.majority_is_here();
         self.look_for_doubles(in_order);
         self.planner.request_replan(self.log.view_cause());
+        if self.replica.lost_hosts().next().is_some() {
+            self.planner.hurry();
+        }
         self.requests_synchronised();
     }
 
     /// Whether the members that have greeted are a majority of the configured hosts. One that only joins has nothing that
     /// the others know, and stands for none of them; one that hangs has told nothing.
-    fn majority_is_here(&self) -> bool {
+    pub(super) fn majority_is_here(&self) -> bool {
         let configured = &self.replica.configured;
         let present = self.membership.present();
         present.iter().filter(|host| configured.contains_key(host)).count() * 2 > configured.len()

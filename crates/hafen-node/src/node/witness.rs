@@ -3,6 +3,9 @@
 //! A host that was off may have come back in another part of the cluster. That part starts nothing before it has fenced those who had quorum
 //! before it. So a daemon that has had quorum, and still runs, is a witness: nothing has started without it. One that only got a copy of the
 //! state while there was no quorum is none, because the others may take its host for off.
+//!
+//! The same holds for one that joins a part without a majority of the daemons, until that part has fenced its lost hosts. A quorum device
+//! can vote for two parts in turn, and tells neither of the other. Each would fence only the hosts that it knows to be on.
 
 use std::collections::BTreeSet;
 
@@ -23,12 +26,25 @@ pub(super) struct Witness {
     pub(super) confirmed_off: BTreeSet<HostId>,
 }
 
+impl Witness {
+    pub(super) fn had_quorum_at(&mut self, monotonic_ms: u64) {
+        self.quorate_at = Some(monotonic_ms);
+    }
+}
+
 impl Node {
     /// Notes that there was quorum until now. Called before anything that may end it.
     pub(super) fn note_quorum_until_now(&mut self) {
-        if self.membership.phase == Phase::Synchronised && self.quorate() {
-            self.witness.quorate_at = Some(self.now.monotonic_ms);
+        if self.witnesses_now() {
+            self.witness.had_quorum_at(self.now.monotonic_ms);
         }
+    }
+
+    /// Whether no other part of the cluster can start anything now without fencing this host.
+    pub(super) fn witnesses_now(&self) -> bool {
+        let is_known =
+            || self.is_witness() || self.majority_is_here() || self.replica.lost_hosts().next().is_none();
+        self.membership.phase == Phase::Synchronised && self.quorate() && is_known()
     }
 
     /// The hosts that this member knows to run nothing.

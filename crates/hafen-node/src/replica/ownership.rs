@@ -23,6 +23,8 @@ pub(crate) enum Waiver {
     Restart,
     /// The connection to a remote node waits for this resource, which therefore cannot be probed there.
     BeforeConnection,
+    /// The lost hosts have not been fenced, but cannot have started anything since they were lost.
+    LostAreKnown,
 }
 
 impl Waiver {
@@ -34,6 +36,7 @@ impl Waiver {
             Waiver::NoQuorum => "no-quorum",
             Waiver::Restart => "restart",
             Waiver::BeforeConnection => "before-connection",
+            Waiver::LostAreKnown => "lost-are-known",
         }
     }
 
@@ -43,7 +46,7 @@ impl Waiver {
 
     fn of(order: &Execute) -> Option<Waiver> {
         let name = order.meta.get(Self::META)?;
-        [Waiver::NoQuorum, Waiver::Restart, Waiver::BeforeConnection]
+        [Waiver::NoQuorum, Waiver::Restart, Waiver::BeforeConnection, Waiver::LostAreKnown]
             .into_iter()
             .find(|one| one.name() == name)
     }
@@ -76,6 +79,11 @@ pub(super) fn configured_promoted_max(top: Resource<'_>) -> usize {
 }
 
 impl HostRecord {
+    /// Whether a lost host was a member until the current view began.
+    pub(crate) fn has_complete_claims(&self) -> bool {
+        matches!(self.state, HostState::Unclean { .. }) && !self.outdated
+    }
+
     fn trust(&self) -> Trust {
         match self.state {
             HostState::Member | HostState::Joining => Trust::Known,
@@ -87,6 +95,11 @@ impl HostRecord {
 }
 
 impl Replica {
+    /// The hosts that may run anything, unless a waiver says otherwise.
+    pub(crate) fn lost_hosts(&self) -> impl Iterator<Item = &HostRecord> {
+        self.hosts.values().filter(|record| record.trust() == Trust::Lost)
+    }
+
     /// Checks an order against the claims of all hosts and remote nodes.
     pub(crate) fn admit(&self, order: Execute, rule: &Rule) -> Result<Permit<Execute>, Box<Refused>> {
         let (at, no_claims) = (site_of(&order), Claims::default());
@@ -118,6 +131,9 @@ impl Replica {
             Some(Waiver::Restart) => LostSites::AsLastKnown,
             Some(Waiver::NoQuorum) if skips_fencing => LostSites::AsLastKnown,
             _ if skips_fencing => LostSites::Ignored,
+            Some(Waiver::LostAreKnown) if self.lost_hosts().all(HostRecord::has_complete_claims) => {
+                LostSites::AsLastKnown
+            }
             _ => LostSites::MayHaveAll,
         };
         Rule { limit: Some(limit), siblings, identity: self.identity_for(order), lost }

@@ -168,6 +168,7 @@ fn fencing_of_host2(run: Option<u64>) -> FenceStart {
         origin: None,
         wall_ms: 7,
         transition_key: None,
+        reason: None,
     }
 }
 

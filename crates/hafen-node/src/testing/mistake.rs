@@ -20,6 +20,8 @@ pub enum Mistake {
     ResumeTooEarly,
     /// A remote node counts as empty when its connection has stopped.
     TrustClosedConnections,
+    /// While any operation is in flight, plans only fence.
+    WaitForAll,
     /// Every order is admitted, and the history says what a leaving host runs.
     NoLedger,
     /// Each plan loses a random edge.

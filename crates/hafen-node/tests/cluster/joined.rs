@@ -194,6 +194,7 @@ fn a_guest_whose_machine_has_failed_is_not_empty_before_the_stop_is_heard() {
         world.ran.iter().any(|(_, one, resource)| one == task && resource.starts_with(name))
     };
     world.agents.takes_ms = Some(3_000);
+    world.agents.on_remotes.clear();
     world.monitor_finds(holder, "machine_monitor_10000", 7);
     world.until("the machine's stop begins", |world| ran(world, "stop", "machine"));
     world.kill_daemon(HostId(holder));

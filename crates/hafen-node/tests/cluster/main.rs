@@ -20,6 +20,7 @@ mod out_of_sight;
 mod ownership;
 mod parts;
 mod progress;
+mod recovery;
 mod refresh;
 mod remote;
 mod scale;

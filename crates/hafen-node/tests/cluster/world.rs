@@ -72,6 +72,8 @@ pub(crate) struct World {
     pub(crate) proceeded: Vec<(u32, BTreeSet<HostId>)>,
     /// Daemons that ended by themselves, and why.
     pub(crate) exits: Vec<(u32, String)>,
+    /// Those of them that may disarm their watchdogs.
+    pub(crate) disarmed: Vec<u32>,
 }
 
 impl World {
@@ -105,6 +107,7 @@ impl World {
             watchdogs: BTreeMap::new(),
             proceeded: Vec::new(),
             exits: Vec::new(),
+            disarmed: Vec::new(),
         };
         for host in configured {
             world.boot(host);
@@ -454,6 +457,7 @@ impl World {
                     self.watchdogs.insert(host.0, (feed, timeout_ms));
                 }
                 Output::Exit { reason } => {
+                    self.disarmed.extend(node.may_disarm_watchdog().then_some(host.0));
                     self.exits.push((host.0, reason));
                     return self.kill_daemon(host);
                 }

@@ -56,7 +56,25 @@ pub struct FenceStart {
     pub wall_ms: u64,
     /// The action in the transition that this carries out.
     pub transition_key: Option<String>,
+    /// The kind of the cause, where a decision depends on it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<FenceReason>,
 }
+
+/// Why the cluster fences a host.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum FenceReason {
+    /// A majority has lost it.
+    Lost,
+    /// A part without a majority has lost it. The network may be down for both, and the host may be fencing this part, too.
+    Split,
+    /// The stop of this resource failed there.
+    FailedStop(String),
+}
+
+/// The time that Corosync gets to form its ring again after an outage of the network, in milliseconds.
+pub const RING_RETURNS_MS: u64 = 10_000;
 
 /// A configured fence device.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]

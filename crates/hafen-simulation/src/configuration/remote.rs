@@ -25,7 +25,7 @@ pub fn nodes_of(kind: Kind) -> &'static [Node] {
     match kind {
         Kind::Remote => &NODES,
         Kind::Bundle => &BUNDLED,
-        Kind::Plain | Kind::Storm | Kind::Migration | Kind::Promotable => &[],
+        Kind::Plain | Kind::Storm | Kind::Migration | Kind::Promotable | Kind::Slow => &[],
     }
 }
 

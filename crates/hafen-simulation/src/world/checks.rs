@@ -50,7 +50,7 @@ impl World {
     }
 
     /// The view that a host's daemon is in, at its coordinator's state.
-    fn view_of(&self, id: HostId) -> Option<ViewId> {
+    pub(super) fn view_of(&self, id: HostId) -> Option<ViewId> {
         let membership = self.hosts.get(&id)?.node()?.membership();
         let view = membership.view.as_ref()?.id();
         (membership.phase == Phase::Synchronised).then_some(view)

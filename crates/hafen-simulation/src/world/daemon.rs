@@ -260,6 +260,9 @@ impl World {
             Output::Event(event) => {
                 let Event { kind, subject, text, cause, .. } = *event;
                 self.note(Some(from.host), format_args!("{kind}: {subject} {text} [{cause}]"));
+                if kind == "fence-result" {
+                    self.fencing_delivered(from, &subject);
+                }
                 if kind == hafen_node::events::ORDER_REFUSED && self.mutant.is_none() {
                     self.violate(Invariant::PlansAreAdmitted, format!("{text}: {cause}"));
                 }

@@ -86,6 +86,17 @@ impl World {
         {
             self.causes.record(start.target, self.now_us, "no-quorum-policy fences its partition");
         }
+        let view = self.hosts.get(&by.host).and_then(|host| host.node()?.membership().view.as_ref());
+        if let Some(host) = self.hosts.get(&start.target).filter(|host| host.booted && host.daemon.is_none())
+            && view.is_some_and(|view| view.hosts.contains(&host.id))
+            && self.causes.last(host.id).is_some_and(|(us, _)| us < host.powered_us)
+        {
+            self.causes.record(
+                host.id,
+                host.powered_us,
+                "it has booted again, and is in the ring without a daemon",
+            );
+        }
         let asked = self.asked_now(by, &start);
         let boot = self.hosts.get(&start.target).filter(|host| host.powered).map(|host| host.boot);
         self.pass_to_dispatcher(by, Output::Fence(Box::new(FenceStart { id: id.clone(), ..start.clone() })));

@@ -3,7 +3,7 @@
 use hafen_node::api::{CopyCommand, CopyResult};
 use hafen_protocol::client::Advice;
 use hafen_protocol::message::OperationResult;
-use hafen_protocol::view::RingId;
+use hafen_protocol::view::{RingId, ViewId};
 use hafen_protocol::{HostId, Incarnation, MemberId};
 
 use super::devices;
@@ -51,6 +51,8 @@ pub(crate) enum Happening {
     WatchdogExpires(HostId, u64),
     /// A host that lost quorum at that time must have stopped what it runs.
     MustHaveStopped(HostId, u64, u64),
+    /// The resources of a host that this coordinator knows to be off must be starting.
+    MustRecover(MemberId, ViewId, HostId),
     /// A host that was reset comes back.
     ComesBack(HostId),
     /// Somebody gives a host its power back, if it has none.

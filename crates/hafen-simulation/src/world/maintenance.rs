@@ -17,13 +17,26 @@ const CLOCK_STEP_MS: u64 = 3_600_000;
 const MODE: &str = "maintenance-mode";
 
 impl World {
-    /// The administrator refreshes or cleans up a few resources, on one host or on all.
+    /// The administrator refreshes or cleans up a few resources, on one host or on all. Or all resources of one host.
     pub(super) fn refresh(&mut self, victim: HostId, dice: &mut Dice) {
         let Some(member) = self.hosts.get(&victim).and_then(Host::member) else { return };
-        for _ in 0..dice.within(bounds(1, 3)) {
-            let resource = self.options.configuration.cleaned_up(dice);
-            let (host, failures) =
-                (dice.chance(500).then(|| uname(victim.0)), dice.chance(250).then_some(FailuresOf::All));
+        let record = self.hosts.get(&victim).and_then(|host| host.node()?.replica().hosts.get(&victim));
+        let cleanups: Vec<_> = match record.filter(|_| dice.chance(300)) {
+            Some(record) => {
+                record.status.resources.keys().map(|id| (id.clone(), Some(uname(victim.0)), None)).collect()
+            }
+            None => (0..dice.within(bounds(1, 3)))
+                .map(|_| {
+                    let resource = self.options.configuration.cleaned_up(dice);
+                    (
+                        resource,
+                        dice.chance(500).then(|| uname(victim.0)),
+                        dice.chance(250).then_some(FailuresOf::All),
+                    )
+                })
+                .collect(),
+        };
+        for (resource, host, failures) in cleanups {
             let text = format!("{resource} is cleaned up on {}", host.as_deref().unwrap_or("all hosts"));
             self.note(Some(victim), &text);
             self.tell_about(&resource, text);

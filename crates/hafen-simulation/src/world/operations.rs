@@ -32,6 +32,8 @@ impl World {
             false => Agents::begin(&order, &conduct, &mut self.agent_dice),
         };
         let course = called(&order).map_or(course, |node| self.call_course(node, &order, course));
+        let course = self.slow_down(&order, course);
+        self.note_progress(&order);
         let Some(host) = self.hosts.get_mut(&id) else { return };
         let (boot, holds_after_ms) = (host.boot, course.holds_after_ms.filter(|_| order.task != "monitor"));
         if order.interval_ms == 0 {

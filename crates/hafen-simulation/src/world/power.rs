@@ -80,6 +80,7 @@ impl World {
             host.remembered = None;
             host.executor = Executor::default();
         }
+        self.note_lost_resources(id);
         self.agents.power_lost(id);
         self.copies.power_lost(id);
         self.corosync_ends(id);

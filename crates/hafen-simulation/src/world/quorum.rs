@@ -126,6 +126,7 @@ impl World {
         let watched = configuration.how == Fencing::Watchdogs && host.reset_at_us.is_some();
         if !watched {
             if matches!(configuration.policy, "freeze" | "ignore")
+                || self.options.seed.kind == crate::seed::Kind::Slow
                 || self.hosts.values().any(|host| host.stop_failed)
             {
                 return;

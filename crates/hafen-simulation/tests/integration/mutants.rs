@@ -134,6 +134,46 @@ fn trusting_a_remote_node_without_a_connection_is_caught_by_remote_runs_once() {
     is_caught(Mutant::Node(Mistake::TrustClosedConnections), &[Invariant::RemoteRunsOnce], first);
 }
 
+#[test]
+fn waiting_for_unrelated_operations_is_caught_by_recovers_in_time() {
+    is_caught(
+        Mutant::Node(Mistake::WaitForAll),
+        &[Invariant::RecoversInTime],
+        Seed { kind: Kind::Slow, number: 7 },
+    );
+}
+
+/// Plays seeds without the ledger until one has two copies, of which one is on a host whose log ends in this way.
+fn is_found_without_the_ledger(likely: u64, fits: impl Fn(&str) -> bool) {
+    let is_found = |number| {
+        let (seed, mutant) = (Seed { kind: Kind::Promotable, number }, Some(Mutant::Node(Mistake::NoLedger)));
+        let Some(violation) = run_seed(seed, mutant, false).violation else { return false };
+        let log = run_seed(seed, mutant, true).tail;
+        violation.text.split(' ').filter(|word| word.starts_with("host")).any(|host| {
+            let own = log.iter().filter(|line| line.split_whitespace().nth(1) == Some(host));
+            let since_start: Vec<&str> =
+                own.rev().map(String::as_str).take_while(|line| !line.contains("daemon starts")).collect();
+            fits(&since_start.join("\n"))
+        })
+    };
+    let found = std::iter::once(likely).chain(1..=SEEDS).find(|number| is_found(*number));
+    println!("found at seed promotable-{}", found.expect("no seed has such a second copy"));
+}
+
+#[test]
+fn without_the_ledger_a_refresh_and_a_daemons_death_promote_a_second_instance() {
+    is_found_without_the_ledger(2, |log| {
+        log.contains("disk is cleaned up") && log.contains("daemon is gone") && !log.contains("left:")
+    });
+}
+
+#[test]
+fn without_the_ledger_a_host_leaves_after_a_failed_probe_and_its_resource_runs_twice() {
+    is_found_without_the_ledger(2, |log| {
+        log.contains("_monitor_0 ended: rc 1") && log.contains("exits: left") && !log.contains("still runs")
+    });
+}
+
 /// Plays seeds under a mistake that the ownership ledger must make harmless.
 fn is_harmless(mistake: Mistake, seeds: u64) {
     for kind in [Kind::Storm, Kind::Migration, Kind::Remote] {

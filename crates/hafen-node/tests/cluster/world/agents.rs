@@ -23,6 +23,8 @@ pub(crate) struct Agents {
     pub(crate) remotes_are_silent: bool,
     /// How long an agent runs, if not as long as most.
     pub(crate) takes_ms: Option<u64>,
+    /// How long single operations take, by resource and task.
+    pub(crate) slow: BTreeMap<(String, String), u64>,
     /// The orders of recurring operations, by host and operation key.
     recurring: BTreeMap<(HostId, String), Execute>,
     /// How many operations are under way on each host.
@@ -94,7 +96,8 @@ impl World {
     pub(super) fn agent_begins(&mut self, host: HostId, boot: Incarnation, order: Box<Execute>) {
         self.ran.push((host.0, order.task.clone(), order.executor_name()));
         self.agents.begins(host, &order);
-        let takes_ms = self.agents.takes_ms.unwrap_or(AGENT_MS);
+        let slow_ms = self.agents.slow.get(&(order.resource.clone(), order.task.clone())).copied();
+        let takes_ms = slow_ms.or(self.agents.takes_ms).unwrap_or(AGENT_MS);
         let takes_ms = if self.agents.is_unanswered(&order) { order.timeout_ms } else { takes_ms };
         self.later(takes_ms, Due::AgentEnds(host, boot, order));
     }

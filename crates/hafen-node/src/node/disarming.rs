@@ -1,0 +1,67 @@
+//! A host that stops Hafen and keeps its resources, as in maintenance mode, disarms its watchdog.
+//!
+//! From then on the watchdog's timeout proves nothing about it. That is stored in the configuration first, because the other daemons
+//! may restart, and only a majority can count on a watchdog.
+
+use hafen_protocol::HostId;
+use hafen_protocol::client::{Edit, LEFT_RUNNING};
+
+use super::Node;
+use crate::replica::{HostRecord, HostState};
+
+/// The node attribute of a host whose watchdog may be disarmed.
+const DISARMED: &str = "watchdog-disarmed";
+
+impl Node {
+    /// Whether the configuration says that a host's watchdog may be disarmed.
+    pub(super) fn is_marked_disarmed(&self, uname: &str) -> bool {
+        let node = self.replica.cib().configured_node(uname);
+        node.is_some_and(|node| node.attributes().get(DISARMED).is_some())
+    }
+
+    /// Whether this host may live on without its daemon and its watchdog.
+    #[must_use]
+    pub fn may_disarm_watchdog(&self) -> bool {
+        let record = self.replica.hosts.get(&self.me().host);
+        let has_left = record.is_some_and(|record| record.status.attributes.contains_key(LEFT_RUNNING));
+        self.runs_nothing_for_certain()
+            || has_left && self.all_have_ledger() && self.is_marked_disarmed(&self.identity.uname)
+    }
+
+    /// Whether a host that leaves with resources must wait until its attribute is on enough disks.
+    pub(super) fn awaits_disarming(&mut self, host: HostId) -> bool {
+        let is_armed = self.replica.properties().watchdog_device_timeout_ms > 0;
+        let can_record = self.quorate() && self.membership.term_open && self.all_have_ledger();
+        let name = self.replica.uname(host);
+        if !is_armed || self.left_behind(host).is_empty() || !can_record && !self.is_marked_disarmed(&name) {
+            return false;
+        }
+        self.planner.disarming.insert(host);
+        can_record && (!self.is_marked_disarmed(&name) || self.own_change_is_open())
+    }
+
+    /// The edits that bring these attributes up to date. A daemon arms its watchdog when it joins.
+    pub(super) fn watchdog_edits(&self) -> Vec<Edit> {
+        let is_armed = self.replica.properties().watchdog_device_timeout_ms > 0;
+        if !is_armed {
+            return Vec::new();
+        }
+        let edit = |(host, record): (&HostId, &HostRecord)| {
+            let has = |name: &str| record.status.attributes.contains_key(name);
+            let is_wanted = match record.state {
+                HostState::Member if has("shutdown") => self.planner.disarming.contains(host).then_some(true),
+                HostState::Member => super::starts::refusal(record).is_none().then_some(false),
+                // A configuration that was loaded meanwhile may lack the attribute.
+                _ => has(LEFT_RUNNING).then_some(true),
+            }?;
+            let is_marked =
+                self.replica.cib().configured_node(&record.uname)?.attributes().get(DISARMED).is_some();
+            (is_wanted != is_marked).then(|| Edit::NodeAttribute {
+                node: record.uname.clone(),
+                name: DISARMED.to_owned(),
+                value: is_wanted.then(|| "true".to_owned()),
+            })
+        };
+        self.replica.hosts.iter().filter_map(edit).collect()
+    }
+}

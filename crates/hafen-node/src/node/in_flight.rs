@@ -1,0 +1,139 @@
+//! The operations of earlier plans that have not ended. A new plan is made around them.
+//!
+//! They come from the replicated state, so a new coordinator knows them too. An earlier plan of this coordinator may still finish a
+//! migration or send notifications, and those steps count as well.
+
+use std::collections::BTreeSet;
+
+use hafen_cib::Cib;
+use hafen_protocol::HostId;
+use hafen_protocol::message::Execute;
+use hafen_scheduler::ActionKind;
+
+use super::Node;
+use crate::driver::{Driver, Others};
+use crate::history;
+
+/// The task of an [`Operation`] that is a fencing.
+pub(super) const FENCING: &str = "fencing";
+
+/// An operation or a fencing in flight.
+#[derive(Debug)]
+pub(super) struct Operation {
+    /// Its transition key, or the ID of the fencing.
+    pub(super) key: String,
+    /// The resource, or the target of the fencing.
+    pub(super) subject: String,
+    pub(super) task: String,
+    /// The host that runs it.
+    pub(super) host: HostId,
+    /// The names of the hosts and remote nodes that it uses, with the target of a migration.
+    pub(super) nodes: Vec<String>,
+}
+
+impl Operation {
+    /// `stop of vm1 on host2`.
+    pub(super) fn describe(&self) -> String {
+        match self.task.as_str() {
+            FENCING => format!("fencing of {}", self.subject),
+            task => super::progress::operation(task, 0, &self.subject, &self.nodes[0]),
+        }
+    }
+}
+
+impl Node {
+    /// What is in flight and does not belong to the current plan.
+    pub(super) fn earlier_operations(&self) -> Vec<Operation> {
+        let current: BTreeSet<&str> = self.planner.driver.iter().flat_map(Driver::in_flight).collect();
+        let orders = self.replica.awaited_orders(self.quorate());
+        let orders = orders.filter(|order| !current.contains(order.transition_key.as_str()));
+        let mut found: Vec<Operation> = orders.map(|order| self.operation_of(order)).collect();
+        for (key, host, action) in self.planner.earlier.iter().flat_map(Driver::open_operations) {
+            let (ActionKind::Resource { resource, task, .. }, Some(node)) = (&action.kind, &action.node)
+            else {
+                continue;
+            };
+            if !self.need_not_end(action) && found.iter().all(|known| known.key != key) {
+                let (subject, task, nodes) = (resource.id.clone(), task.clone(), vec![node.uname.clone()]);
+                found.push(Operation { key, subject, task, host, nodes });
+            }
+        }
+        // Without quorum, a fencing that hangs must not delay the stops.
+        let fencings = self.replica.fencings.values().filter(|_| self.quorate());
+        found.extend(fencings.map(|start| Operation {
+            key: start.id.clone(),
+            subject: start.target_uname.clone(),
+            task: FENCING.to_owned(),
+            host: start.by.host,
+            nodes: vec![start.target_uname.clone()],
+        }));
+        found
+    }
+
+    fn operation_of(&self, order: &Execute) -> Operation {
+        let ends = history::migration_of(order).into_iter().flat_map(<[String; 2]>::from);
+        Operation {
+            key: order.transition_key.clone(),
+            subject: order.resource.clone(),
+            task: order.task.clone(),
+            host: order.host,
+            nodes: order.place.iter().cloned().chain([self.replica.uname(order.host)]).chain(ends).collect(),
+        }
+    }
+
+    /// Tells the current plan how busy the hosts are, and asks for the next plan when an operation that it waits for has ended.
+    pub(super) fn step_earlier_operations(&mut self) {
+        if self.planner.planned_around.is_empty() {
+            return;
+        }
+        let operations = self.earlier_operations();
+        let keys = operations.iter().map(|one| one.key.clone()).collect();
+        let before = std::mem::replace(&mut self.planner.planned_around, keys);
+        let is_last = operations.is_empty() && self.planner.driver.is_none();
+        if !before.is_subset(&self.planner.planned_around) && (self.planner.has_held_back || is_last) {
+            self.planner.plan_again("an operation of an earlier plan ended");
+        }
+        if let Some(driver) = &mut self.planner.driver {
+            driver.set_others(load_of(&operations));
+        }
+    }
+
+    /// The scheduler's input while operations are in flight.
+    ///
+    /// Pacemaker's rules take a pending stop for done, and a pending migration for a resource that runs twice. So what takes a
+    /// resource down is shown as not begun, and it keeps its memory. A migration is pinned to its target.
+    pub(super) fn planning_cib_in_flight(&self) -> Cib {
+        let mut before = (*self.replica).clone();
+        let mut pins = Vec::new();
+        for order in self.replica.awaited_orders(self.quorate()) {
+            pins.extend(history::migration_of(order).map(|(_, target)| (&order.resource, target)));
+            if matches!(order.task.as_str(), "start" | "promote" | "migrate_from") {
+                continue;
+            }
+            if let Some(record) = before.hosts.get_mut(&order.host) {
+                history::drop_pending(&mut record.status, order);
+            }
+            if let Some(target) = before.target_of(order).and_then(|host| before.hosts.get_mut(&host)) {
+                target.status.arriving.remove(&order.resource);
+            }
+        }
+        let mut cib = self.planning_cib_of(&before);
+        let is_plain = |id: &str| self.replica.cib().resource(id).is_some() && self.replica.runs_once(id);
+        let Some(section) = cib.constraints().map(|section| section.node()) else { return cib };
+        for (number, (resource, target)) in pins.iter().filter(|(id, _)| is_plain(id)).enumerate() {
+            let location = cib.document_mut().append_new(section, "rsc_location");
+            let location = location.with("id", &format!("{resource}-migrating-{number}"));
+            location.with("rsc", resource).with("node", target).with("score", "INFINITY");
+        }
+        cib
+    }
+}
+
+/// The places that these operations take on their hosts.
+pub(super) fn load_of(operations: &[Operation]) -> Others {
+    let mut others = Others::default();
+    for operation in operations.iter().filter(|one| one.task != FENCING) {
+        others.add(operation.host, &operation.task, &operation.subject);
+    }
+    others
+}

@@ -1,0 +1,57 @@
+//! What a restarted daemon still knows of the hosts that were off.
+//!
+//! A daemon's own memory is the only witness that such a host has started nothing ([`super::witness`]). It is carried over a restart
+//! only if Corosync's ring is still the same: then this host has had quorum all the time, and the other host has not been near.
+
+use std::collections::BTreeMap;
+
+use hafen_protocol::view::RingId;
+use hafen_protocol::{HostId, View};
+use serde::{Deserialize, Serialize};
+
+use super::Node;
+use super::replicated::InOrder;
+use crate::replica::{HostRecord, HostState};
+
+/// The hosts that were off and outside of a ring with quorum.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostsOff {
+    ring: RingId,
+    hosts: BTreeMap<HostId, HostRecord>,
+    /// Whether the daemon had met a majority of the hosts.
+    met_majority: bool,
+}
+
+impl Node {
+    /// What the next daemon may take over.
+    pub(super) fn hosts_off(&self) -> Option<HostsOff> {
+        let view = self.membership.view.as_ref().filter(|_| self.witnesses_now() && !self.is_alone())?;
+        let is_off = |(host, record): &(&HostId, &HostRecord)| {
+            matches!(record.state, HostState::Down { .. }) && !view.hosts.contains(host)
+        };
+        let mut hosts: BTreeMap<_, _> =
+            self.replica.hosts.iter().filter(is_off).map(|(&host, record)| (host, record.clone())).collect();
+        if hosts.is_empty() {
+            return None;
+        }
+        // A migration may still deliver a VM to a host that was fenced and is on again.
+        let migrations = self.replica.hosts.keys().flat_map(|source| self.replica.migrations_from(*source));
+        migrations
+            .filter_map(|order| self.replica.target_of(&order))
+            .for_each(|target| drop(hosts.remove(&target)));
+        Some(HostsOff { ring: view.ring, hosts, met_majority: self.met_majority })
+    }
+
+    /// Takes over what the previous daemon knew, if this first view is in its ring.
+    pub(super) fn recall_hosts_off(&mut self, in_order: InOrder, view: &View) {
+        let Some(known) = self.local.hosts_off.take().filter(|known| known.ring == view.ring) else { return };
+        for (host, record) in known.hosts {
+            if let Some(unseen) = self.replica.change(in_order).hosts.get_mut(&host) {
+                *unseen = record;
+            }
+        }
+        self.witness.had_quorum_at(self.now.monotonic_ms);
+        // Another daemon of this ring may have acknowledged a change meanwhile.
+        self.met_majority |= known.met_majority && view.hosts.len() == 1;
+    }
+}

@@ -1,0 +1,118 @@
+//! Operations that take minutes, and `recovers_in_time`: they delay no unrelated recovery.
+
+use hafen_node::Node;
+use hafen_node::replica::HostState;
+use hafen_protocol::message::Execute;
+use hafen_protocol::{HostId, MemberId, ViewId};
+use hafen_scheduler::ActionKind;
+
+use super::{Happening, World};
+use crate::agents::{Answer, Course};
+use crate::dice::{Bounds, bounds};
+use crate::invariants::Invariant;
+use crate::seed::Kind;
+
+/// How long a slow stop or migration takes, in milliseconds.
+const SLOW_MS: Bounds = bounds(30_000, 150_000);
+/// How many in a thousand are slow.
+const SLOW_CHANCE: u64 = 200;
+/// From the proof that a host is off to the first agent for each of its resources, in milliseconds.
+const RECOVERS_WITHIN_MS: u64 = 2_000;
+
+/// The group of a member, or the resource itself.
+fn outermost(resource: &str) -> &str {
+    resource.split_once("-m").map_or(resource, |(group, _)| group)
+}
+
+/// Whether no order or colocation names a resource.
+fn is_independent(node: &Node, resource: &str) -> bool {
+    let constraints = node.replica().cib().constraints().into_iter().flat_map(|section| section.children());
+    let mut ties = constraints.filter(|one| one.name() != "rsc_location");
+    !ties.any(|tie| {
+        ["rsc", "with-rsc", "first", "then"].iter().any(|end| tie.attribute(end) == Some(resource))
+    })
+}
+
+impl World {
+    /// Makes some stops and migrations slow.
+    pub(super) fn slow_down(&mut self, order: &Execute, course: Course) -> Course {
+        let may_be_slow = self.options.seed.kind == Kind::Slow
+            && !self.quiet
+            && course.answer == Answer::Truth
+            && matches!(order.task.as_str(), "stop" | "migrate_to")
+            && order.timeout_ms > 200_000;
+        if !may_be_slow || !self.agent_dice.chance(SLOW_CHANCE) {
+            return course;
+        }
+        let ends_after_ms = self.agent_dice.within(SLOW_MS);
+        Course { holds_after_ms: Some(ends_after_ms - 10), ends_after_ms, ..course }
+    }
+
+    /// A host loses its power.
+    pub(super) fn note_lost_resources(&mut self, host: HostId) {
+        let exclusive = &self.options.configuration.exclusive;
+        let lost = self.agents.active_on(host).filter(|(name, _)| exclusive.contains(*name));
+        self.to_recover.extend(lost.map(|(name, _)| (name.to_owned(), host)));
+    }
+
+    /// An agent begins.
+    pub(super) fn note_progress(&mut self, order: &Execute) {
+        if order.interval_ms == 0 {
+            self.to_recover.retain(|name, _| outermost(name) != outermost(&order.resource));
+        }
+    }
+
+    /// A member has the result of a fencing.
+    pub(super) fn fencing_delivered(&mut self, member: MemberId, target: &str) {
+        let Some(node) = self.hosts.get(&member.host).and_then(|host| host.node()) else { return };
+        if let Some((host, view)) = node.replica().host_by_name(target).zip(self.view_of(member.host))
+            && node.is_coordinator()
+            && self.options.seed.kind == Kind::Slow
+            && is_calm(node)
+        {
+            let busy: Vec<&str> =
+                node.replica().awaited_orders(true).map(|order| outermost(&order.resource)).collect();
+            self.to_recover.retain(|name, _| !busy.contains(&outermost(name)));
+            self.after_ms(RECOVERS_WITHIN_MS, Happening::MustRecover(member, view, host));
+        }
+    }
+
+    /// Each resource of the host that the scheduler would start must have had an agent, unless it is tied to another one or is busy.
+    pub(super) fn must_recover(&mut self, member: MemberId, view: ViewId, lost: HostId) {
+        let Some(node) = self.hosts.get(&member.host).and_then(|host| host.node()) else { return };
+        let mut ring = node.membership().present().into_iter();
+        let reachable = self.reachable(member.host);
+        let is_whole = ring.all(|host| {
+            self.view_of(host) == Some(view)
+                && (host == member.host || reachable.values().any(|one| *one == host))
+        });
+        if self.view_of(member.host) != Some(view) || !is_whole || !is_calm(node) {
+            return;
+        }
+        let plan = hafen_scheduler::schedule(&node.planning_cib(), self.now_of(member.host).epoch_seconds());
+        let is_busy =
+            |unit: &str| node.replica().awaited_orders(true).any(|one| outermost(&one.resource) == unit);
+        let late = plan.actions.iter().find_map(|action| match &action.kind {
+            ActionKind::Resource { resource, task, .. } if task == "start" => {
+                let unit = outermost(&resource.id);
+                let is_due = self.to_recover.get(&resource.id) == Some(&lost);
+                (is_due && is_independent(node, unit) && !is_busy(unit)).then(|| resource.id.clone())
+            }
+            _ => None,
+        });
+        if let Some(resource) = late {
+            let text = format!(
+                "host{lost} has been off for {RECOVERS_WITHIN_MS} ms, and {resource} is not starting"
+            );
+            self.violate(Invariant::RecoversInTime, text);
+        }
+    }
+}
+
+/// Whether a member has quorum, and every host is a member or off.
+fn is_calm(node: &Node) -> bool {
+    let mut states = node.replica().hosts.values().map(|record| &record.state);
+    node.quorate()
+        && node.replica().fencings.is_empty()
+        && states.all(|state| matches!(state, HostState::Member | HostState::Down { .. }))
+}
