@@ -108,7 +108,7 @@ pub struct Driver {
     keys: BTreeMap<String, u32>,
     /// What is in flight on each host.
     load: BTreeMap<HostId, Load>,
-    /// What earlier plans have in flight.
+    /// The operations of earlier plans.
     others: Others,
     /// How busy the hosts are.
     loads: Loads,
@@ -161,7 +161,7 @@ impl Driver {
         }
     }
 
-    /// Tells what earlier plans have in flight. The limits hold for all plans together.
+    /// Sets the operations of earlier plans. The limits hold for all plans together.
     pub fn set_others(&mut self, others: Others) {
         self.others = others;
     }

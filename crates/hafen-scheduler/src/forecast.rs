@@ -274,6 +274,7 @@ impl Cluster<'_> {
             () if known.unclean => "the state of the host is unknown, so it must be fenced first",
             () if !known.online => "the host is offline",
             () if known.shutdown => "the host is shutting down",
+            () if known.lacks_daemon() => "the host's daemon is away",
             () if known.pending => "the host is still joining",
             () if known.standby => "the host is in standby",
             () if known.maintenance => "the host is in maintenance",

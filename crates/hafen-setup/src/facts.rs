@@ -30,7 +30,7 @@ pub struct Facts {
     pub check: CheckFacts,
 }
 
-/// What is wrong if [`lacks_device_vote`], and what to do.
+/// The problem and the hint for [`lacks_device_vote`].
 pub const NO_DEVICE_VOTE: (&str, &str) = (
     "the quorum device does not vote for this host, so stopping or losing a host can cost quorum and stop all resources",
     "Check corosync-qnetd on the device's machine, corosync-qdevice here, and the network between them",

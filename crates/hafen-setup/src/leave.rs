@@ -237,8 +237,15 @@ fn go(host: &Host, last: bool, is_removed: bool) -> Result<Left, SetupError> {
     }
     interrupted::begin_leaving(&host.paths)?;
     if !is_member && !others.is_empty() && !runs_something(host) {
-        // Among others that were removed its daemon begins nothing, not even its own end. Alone it ends at once.
+        // Among others that were removed its daemon begins nothing, not even its own end. Once it has noticed that
+        // Corosync is gone, it ends at once.
         host.services.stop(Service::Corosync)?;
+        let deadline = Instant::now() + ASK_TIMEOUT;
+        while running::status(host).is_some_and(|status| status.bus_lost.is_none())
+            && Instant::now() < deadline
+        {
+            thread::sleep(Duration::from_millis(50));
+        }
     }
     host.services.stop(Service::Hafen)?;
     if conf.has_quorum_device() {

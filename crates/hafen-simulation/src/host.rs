@@ -142,6 +142,8 @@ pub struct Host {
     pub leaves_for_good: bool,
     /// When its watchdog resets it unless it is fed, in simulated microseconds. Nothing: it is not armed.
     pub reset_at_us: Option<u64>,
+    /// When its watchdog was last armed, in simulated microseconds.
+    pub armed_us: u64,
     /// Its power supplies.
     pub supplies: BTreeSet<u8>,
     /// Those that a switch has switched off.
@@ -189,6 +191,7 @@ impl Host {
             stop_failed: false,
             leaves_for_good: false,
             reset_at_us: None,
+            armed_us: 0,
             supplies: BTreeSet::from([0, 1]),
             supplies_off: BTreeSet::new(),
             cut: false,

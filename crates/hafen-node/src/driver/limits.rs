@@ -15,7 +15,7 @@ pub(super) fn is_departure(task: &str) -> bool {
     matches!(task, "stop" | "migrate_to")
 }
 
-/// What is in flight on a host.
+/// The number of operations in flight on a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(super) struct Load {
     pub(super) operations: usize,
@@ -41,7 +41,7 @@ impl Load {
     }
 }
 
-/// What earlier plans have in flight.
+/// The operations that earlier plans have in flight.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Others {
     pub(super) load: BTreeMap<HostId, Load>,

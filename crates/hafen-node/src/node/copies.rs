@@ -39,7 +39,7 @@ const FOREIGN_COPIES_MAXIMUM: usize = 200;
 /// Limit of the unprotected VMs that a host names.
 const UNPROTECTED_MAXIMUM: usize = 50;
 
-/// What the daemon does for the search for foreign copies.
+/// A command to the daemon in the search for foreign copies.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CopyCommand {
     /// List the host's domains, without the state of these resources. Answered by [`CopyResult::Listed`].
@@ -52,7 +52,7 @@ pub enum CopyCommand {
     CancelProbe,
 }
 
-/// What the daemon reports for the search for foreign copies.
+/// The daemon's report in the search for foreign copies.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CopyResult {
     /// It can carry out commands. A node issues none before this.

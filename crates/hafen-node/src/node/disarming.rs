@@ -3,6 +3,7 @@
 //! From then on the watchdog's timeout proves nothing about it. That is stored in the configuration first, because the other daemons
 //! may restart, and only a majority can count on a watchdog.
 
+use hafen_cib::Element;
 use hafen_protocol::HostId;
 use hafen_protocol::client::{Edit, LEFT_RUNNING};
 
@@ -54,12 +55,21 @@ impl Node {
                 // A configuration that was loaded meanwhile may lack the attribute.
                 _ => has(LEFT_RUNNING).then_some(true),
             }?;
-            let is_marked =
-                self.replica.cib().configured_node(&record.uname)?.attributes().get(DISARMED).is_some();
-            (is_wanted != is_marked).then(|| Edit::NodeAttribute {
-                node: record.uname.clone(),
-                name: DISARMED.to_owned(),
-                value: is_wanted.then(|| "true".to_owned()),
+            let node = self.replica.cib().configured_node(&record.uname)?;
+            if is_wanted == node.attributes().get(DISARMED).is_some() {
+                return None;
+            }
+            // An empty set would stay in the configuration.
+            let is_only =
+                |set: &Element<'_>| set.children().all(|pair| pair.attribute("name") == Some(DISARMED));
+            let own_set =
+                node.element().children_named("instance_attributes").find(is_only).and_then(Element::id);
+            Some(match own_set.filter(|_| !is_wanted) {
+                Some(id) => Edit::Delete { id: id.to_owned(), missing_ok: true },
+                None => {
+                    let value = is_wanted.then(|| "true".to_owned());
+                    Edit::NodeAttribute { node: record.uname.clone(), name: DISARMED.to_owned(), value }
+                }
             })
         };
         self.replica.hosts.iter().filter_map(edit).collect()

@@ -141,7 +141,13 @@ impl Node {
         match (&action.kind, subject(action)) {
             // A host that still answers first finishes what it does, and may look better then.
             (ActionKind::Fence { target, .. }, _) => match self.replica.host_by_name(&target.uname) {
-                Some(host) => self.is_member(host) && uses(&target.uname),
+                Some(host) if self.is_member(host) => {
+                    // The resource that failed may be about to fail on other hosts, too.
+                    let failure = self.failure_that_fences(host);
+                    let cause = failure.as_ref().map(|failure| dependencies.unit(&failure.resource));
+                    uses(&target.uname) || busy.iter().any(|one| Some(one.unit) == cause)
+                }
+                Some(_) => false,
                 None => {
                     busy.iter().any(|one| one.unit == dependencies.unit(&target.uname)) || uses(&target.uname)
                 }

@@ -42,7 +42,7 @@ impl Operation {
 }
 
 impl Node {
-    /// What is in flight and does not belong to the current plan.
+    /// The operations in flight that do not belong to the current plan.
     pub(super) fn earlier_operations(&self) -> Vec<Operation> {
         let current: BTreeSet<&str> = self.planner.driver.iter().flat_map(Driver::in_flight).collect();
         let orders = self.replica.awaited_orders(self.quorate());
@@ -81,7 +81,7 @@ impl Node {
         }
     }
 
-    /// Tells the current plan how busy the hosts are, and asks for the next plan when an operation that it waits for has ended.
+    /// Passes the hosts' load to the current plan, and asks for the next plan when an operation that it waits for has ended.
     pub(super) fn step_earlier_operations(&mut self) {
         if self.planner.planned_around.is_empty() {
             return;

@@ -76,7 +76,7 @@ pub(super) struct Local {
     doomed: bool,
     /// Others say that this host was removed while it was off.
     removed: bool,
-    /// What the previous daemon knew, until this one's first view.
+    /// The previous daemon's record, until this one's first view.
     pub(super) hosts_off: Option<HostsOff>,
     leaving: bool,
     leaving_said: bool,

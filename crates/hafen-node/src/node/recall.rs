@@ -1,4 +1,4 @@
-//! What a restarted daemon still knows of the hosts that were off.
+//! Carries the knowledge that a host is off over a restart of the daemon.
 //!
 //! A daemon's own memory is the only witness that such a host has started nothing ([`super::witness`]). It is carried over a restart
 //! only if Corosync's ring is still the same: then this host has had quorum all the time, and the other host has not been near.
@@ -23,7 +23,7 @@ pub struct HostsOff {
 }
 
 impl Node {
-    /// What the next daemon may take over.
+    /// The record for the next daemon.
     pub(super) fn hosts_off(&self) -> Option<HostsOff> {
         let view = self.membership.view.as_ref().filter(|_| self.witnesses_now() && !self.is_alone())?;
         let is_off = |(host, record): &(&HostId, &HostRecord)| {

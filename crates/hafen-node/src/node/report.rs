@@ -99,36 +99,17 @@ impl Node {
                 });
                 told.collect::<Vec<String>>().join("; ")
             }
-            Phase::Synchronised => match self.replica.fencings.values().next() {
-                Some(start) => format!("fencing of {}", start.target_uname),
-                None => self.lost_host().map_or_else(
-                    || match self.is_coordinator() {
-                        true if self.planner.driver.is_none()
-                            && let Some(first) = self.earlier_operations().first() =>
-                        {
-                            format!("the {}", first.describe())
-                        }
-                        true => self.planner.waiting_for(),
-                        false => self.under_way().unwrap_or_else(|| "the coordinator's plan".to_owned()),
-                    },
-                    |name| format!("{name} to be fenced, or known to be off"),
-                ),
+            Phase::Synchronised => match (self.replica.fencings.values().next(), self.lost_host()) {
+                (Some(start), _) => format!("fencing of {}", start.target_uname),
+                (None, Some(name)) => format!("{name} to be fenced, or known to be off"),
+                (None, None) => match self.earlier_operations().first() {
+                    Some(first) if self.planner.driver.is_none() => format!("the {}", first.describe()),
+                    _ if self.is_coordinator() => self.planner.waiting_for(),
+                    _ => "the coordinator's plan".to_owned(),
+                },
             },
         };
         Some(text)
-    }
-
-    /// An operation that was ordered and has not ended.
-    fn under_way(&self) -> Option<String> {
-        let histories = self
-            .replica
-            .hosts
-            .values()
-            .flat_map(|record| record.status.resources.values().map(move |history| (record, history)));
-        let mut pending = histories.flat_map(|(record, history)| {
-            history.pending.values().map(move |order| format!("{} on {}", order.operation_key, record.uname))
-        });
-        pending.next()
     }
 
     /// A host whose resources are unaccounted for, where that keeps others from being started.
@@ -279,7 +260,7 @@ impl Node {
                 }
                 if let Some(record) = history::told_failure(history) {
                     blocked |= record.task == "stop"
-                        && (!self.fencing_enabled() || self.fenced_too_often().any(|one| one == id));
+                        && (!self.fencing_enabled() || self.failing_everywhere().contains(id.as_str()));
                     let why = because(&record.exit_reason);
                     let text = format!("{} ended with {} on {}{why}", record.task, record.rc, record.on_node);
                     // What was done says more than what a probe found, as where an agent is not installed.

@@ -341,8 +341,15 @@ impl Node {
     /// Why the configuration cannot be changed while a host is away that may know more than those that are here.
     pub(super) fn majority_warning(&self, advice_list: &mut AdviceList) -> Option<String> {
         let waits = self.membership.phase == Phase::Synchronised && !self.membership.term_open;
-        if self.met_majority || !waits || !self.quorate() {
+        if !waits || !self.quorate() {
             return None;
+        }
+        let stopped = self.replica.hosts.values().filter(|record| record.state == HostState::DaemonLost);
+        let stopped: Vec<&str> = stopped.map(|record| record.uname.as_str()).collect();
+        if self.met_majority {
+            return (!self.majority_is_here() && !stopped.is_empty()).then(|| format!(
+                "the configuration cannot be changed while at most half of the hosts run hafen. Start it on {}", stopped.join(" or ")
+            ));
         }
         let ring = &self.membership.view.as_ref()?.hosts;
         let away = self.replica.configured.iter().filter(|(host, _)| !ring.contains(host));

@@ -29,7 +29,7 @@ pub(crate) struct Since {
     pub is_exact: bool,
 }
 
-/// What a host has found outside of its operation history.
+/// A host's findings outside of its operation history.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct CopyReport {

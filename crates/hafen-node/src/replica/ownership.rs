@@ -113,7 +113,7 @@ impl Replica {
         hafen_ownership::admit(order, at, rule, sites).map_err(Box::new)
     }
 
-    /// What the configuration allows for an order.
+    /// The configuration's limits for an order.
     pub(crate) fn rule_for(&self, order: &Execute) -> Rule {
         let resource = self.cib().resource(base_name(&order.resource));
         let (limit, siblings) = match order.act() {

@@ -284,3 +284,60 @@ fn a_host_that_is_stopped_in_maintenance_is_never_taken_for_reset() {
     world.start_daemon(HostId(3));
     world.until("its watchdog counts again", |world| !is_marked(world));
 }
+
+#[test]
+fn a_daemons_restart_stops_nothing_that_is_ordered_after_its_resources() {
+    for prefers in [2, 1] {
+        let mut world = cluster(r#"<rsc_order id="order" first="b" then="c"/>"#);
+        let (resource, name, value) =
+            ("b".to_owned(), "resource-stickiness".to_owned(), Some("1000".to_owned()));
+        change(&mut world, Edit::ResourceMeta { resource, name, value });
+        let xml = format!(r#"<rsc_location id="b-at" rsc="b" node="host{prefers}" score="100"/>"#);
+        change(&mut world, Edit::Put { section: "constraints".to_owned(), xml });
+        world.pass(5_000);
+        for host in [2, 1, 3] {
+            world.kill_daemon(HostId(host));
+            world.pass(5_000);
+            world.start_daemon(HostId(host));
+            world.pass(5_000);
+        }
+        assert_eq!(world.ran.iter().filter(|(_, task, _)| task == "stop").count(), 0, "{}", world.story());
+    }
+}
+
+#[test]
+fn a_stop_that_fails_on_several_hosts_at_once_fences_nobody() {
+    let mut world = cluster("");
+    for host in 1..=3 {
+        world.agents.fail(host, "c", "monitor", 1);
+        world.agents.fail(host, "c", "stop", 1);
+    }
+    world.ask(1, Request::Cleanup { resource: "c".to_owned(), host: None, failures: None });
+    world.pass(60_000);
+    assert_eq!((count(&world, "stop", "c"), fencings(&world)), (3, 0), "{}", world.story());
+}
+
+#[test]
+fn a_daemons_restart_stops_nothing_that_depends_on_a_clone_or_its_promoted_instance() {
+    let clone = r#"<clone id="disks"><meta_attributes id="disks-meta"><nvpair id="disks-p" name="promotable" value="true"/>
+</meta_attributes><primitive id="disk" class="ocf" provider="test" type="disk"/></clone></resources>"#;
+    let constraints = r#"<rsc_location id="disk-at" rsc="disks" role="Promoted" node="host2" score="100"/>
+<rsc_order id="o-a" first="disks" then="a"/><rsc_colocation id="c-a" rsc="a" with-rsc="disks" score="INFINITY"/>
+<rsc_order id="o-c" first="disks" first-action="promote" then="c" then-action="start"/>"#;
+    let node = |host| {
+        format!(
+            r#"<node id="{host}" uname="host{host}"><instance_attributes id="set-{host}">
+<nvpair id="score-{host}" name="master-disk" value="10"/></instance_attributes></node>"#
+        )
+    };
+    let nodes = format!("<nodes>{}</nodes>", [1, 2, 3].map(node).concat());
+    let mut world =
+        started(&configuration(constraints).replace("</resources>", clone).replace("<nodes/>", &nodes));
+    for host in [2, 1, 3] {
+        world.kill_daemon(HostId(host));
+        world.pass(5_000);
+        world.start_daemon(HostId(host));
+        world.pass(5_000);
+    }
+    assert!(world.ran.iter().all(|(_, task, _)| task == "monitor"), "{}", world.story());
+}

@@ -93,7 +93,8 @@ pub(super) fn lost(picture: &Picture, host: &HostReport, moment: &dyn Fn(u64) ->
         why = if why.is_empty() { words } else { format!("{why}; {words}") };
     }
     // A host that is cut off does not know that the resources of another one are down.
-    let down = picture.lost_with(name).filter(|_| picture.sees_all());
+    // Those of a host without a daemon keep running.
+    let down = picture.lost_with(name).filter(|_| picture.sees_all() && host.state != "daemon lost");
     let mut holds_up: Vec<String> = down.map(|resource| resource.id.clone()).collect();
     if gap.is_some() {
         let waits = picture.idle().filter(|(resource, _)| picture.failures_of(resource).next().is_none());

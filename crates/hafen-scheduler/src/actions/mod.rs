@@ -257,7 +257,7 @@ impl<'a> Cluster<'a> {
             if known.managed && !known.left_alone && task == Task::Stop && !unclean {
                 self.mark_unclean(node, "resource actions are unrunnable");
             }
-        } else if done_there && place.pending {
+        } else if done_there && place.pending && !self.is_kept_without_daemon(resource, task, node) {
             self.set_runnable(action, false);
         } else if requires == Requires::Nothing {
             let is_beyond_reach = place.guest && !self.can_fence(node);
@@ -266,6 +266,14 @@ impl<'a> Cluster<'a> {
         } else {
             self.judge_by_quorum(action, resource);
         }
+    }
+
+    /// Whether a task stands for a role that a resource keeps on a host whose daemon is away. If that task counted as impossible,
+    /// everything that is ordered after the resource would be stopped.
+    fn is_kept_without_daemon(&self, resource: ResourceId, task: Task, node: NodeIndex) -> bool {
+        let known = self.rsc(resource);
+        let has_role = task == Task::Start || task == Task::Promote && known.role == Role::Promoted;
+        has_role && known.running_on.contains(&node) && self.node(node).lacks_daemon()
     }
 
     /// What has to wait for quorum, where there is none.

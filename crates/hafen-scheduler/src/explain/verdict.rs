@@ -162,6 +162,8 @@ impl Cluster<'_> {
             "fencing is enabled, and there is no fence device".to_owned()
         } else if self.properties.maintenance {
             "the cluster is in maintenance (maintenance-mode)".to_owned()
+        } else if let Some(host) = host.filter(|host| self.node(**host).lacks_daemon()) {
+            format!("the daemon of {} is away", self.node(*host).uname)
         } else if let Some(host) = host {
             format!("{} is in maintenance", self.node(*host).uname)
         } else if known.maintenance {

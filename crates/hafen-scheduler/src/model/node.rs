@@ -101,4 +101,9 @@ impl NodeFacts {
         let ready = self.online && !self.shutdown && !self.unclean;
         ready && !self.standby && !self.maintenance && !self.pending && !self.left_alone
     }
+
+    /// Whether it counts as in maintenance only because its daemon is away or still joining.
+    pub(crate) fn lacks_daemon(&self) -> bool {
+        self.attributes.contains_key(crate::LEFT_ALONE)
+    }
 }

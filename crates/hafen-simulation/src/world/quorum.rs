@@ -124,6 +124,11 @@ impl World {
         }
         let configuration = &self.options.configuration;
         let watched = configuration.how == Fencing::Watchdogs && host.reset_at_us.is_some();
+        // A host that was stopped in maintenance mode arms its watchdog again when it returns.
+        let armed_due_us = host.armed_us + STOPS_WITHIN_MS * 1_000;
+        if watched && armed_due_us > self.now_us {
+            return self.after_us(armed_due_us - self.now_us, Happening::MustHaveStopped(id, boot, lost_us));
+        }
         if !watched {
             if matches!(configuration.policy, "freeze" | "ignore")
                 || self.options.seed.kind == crate::seed::Kind::Slow

@@ -35,6 +35,7 @@ impl World {
             host.executor.engine.handle(now, Input::StartsRefused(refusal));
         }
         if let Some(at_us) = host.reset_at_us.filter(|_| !was_armed) {
+            host.armed_us = now_us;
             self.after_us(at_us - now_us, Happening::WatchdogExpires(id, boot));
         }
     }
