@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_cib::Cib;
-use hafen_protocol::message::{FenceReason, ResourceHistory};
+use hafen_protocol::HostId;
+use hafen_protocol::message::{FenceReason, Message};
 use hafen_protocol::remote::STATUS_NOT_CONNECTED;
 
 use super::Node;
@@ -15,6 +16,19 @@ const FAILURES_MAXIMUM: usize = 2;
 /// A fencing counts for this long (24 hours), in milliseconds.
 const COUNTS_FOR_MS: u64 = 24 * 3_600_000;
 
+/// The prefix of the transient attribute that has the transition key of a blocked stop.
+const BLOCKED: &str = "#stop-blocked-";
+
+struct FailedStop<'a> {
+    resource: &'a str,
+    /// The host or remote node.
+    place: HostId,
+    /// The name and the value of the attribute that marks it as blocked.
+    attribute: String,
+    key: &'a str,
+    is_marked: bool,
+}
+
 impl Node {
     /// The resources whose failed stop fences nobody: too many hosts were fenced for it, or it has failed on several at once.
     pub(super) fn failing_everywhere(&self) -> BTreeSet<&str> {
@@ -23,22 +37,45 @@ impl Node {
             let is_recent = self.now.wall_ms.saturating_sub(entry.start.wall_ms) < COUNTS_FOR_MS;
             (is_recent && entry.result.outcome.is_ok()).then_some(resource.as_str())
         });
-        &repeated(fenced) | &repeated(self.failed_stops().into_iter().map(|(resource, _)| resource))
+        let failed = self.failed_stops();
+        let on_places: BTreeSet<_> = failed.iter().map(|stop| (stop.resource, stop.place)).collect();
+        let mut blocked = &repeated(fenced) | &repeated(on_places.into_iter().map(|(resource, _)| resource));
+        blocked.extend(failed.iter().filter(|stop| stop.is_marked).map(|stop| stop.resource));
+        blocked
     }
 
-    /// The resources whose stop has failed on a member or a connected node, each with the name of that.
-    fn failed_stops(&self) -> BTreeSet<(&str, &str)> {
-        let places = self.replica.places().filter(|place| *place.state == HostState::Member);
-        let failed = places.flat_map(|place| {
-            let is_stop = |history: &ResourceHistory| {
-                history::told_failure(history).is_some_and(|failure| {
-                    failure.task == "stop" && failure.op_status != STATUS_NOT_CONNECTED
-                })
-            };
-            let resources = place.status.resources.iter().filter(move |(_, history)| is_stop(history));
-            resources.filter_map(move |(name, _)| Some((name.split(':').next()?, place.name)))
-        });
-        failed.collect()
+    /// The stops that have failed on members and connected nodes.
+    fn failed_stops(&self) -> Vec<FailedStop<'_>> {
+        let mut found = Vec::new();
+        for place in self.replica.places().filter(|place| *place.state == HostState::Member) {
+            for (name, history) in &place.status.resources {
+                let Some(failure) = history::told_failure(history) else { continue };
+                if failure.task == "stop" && failure.op_status != STATUS_NOT_CONNECTED {
+                    let (attribute, key) = (format!("{BLOCKED}{name}"), failure.transition_key.as_str());
+                    let is_marked = place.status.attributes.get(&attribute).is_some_and(|value| value == key);
+                    let resource = name.split(':').next().unwrap_or(name);
+                    found.push(FailedStop { resource, place: place.id, attribute, key, is_marked });
+                }
+            }
+        }
+        found
+    }
+
+    /// Marks the failed stops that are blocked. They stay so until they are cleaned up: otherwise a cleanup on the other hosts, or
+    /// the passing of a day, would fence their host.
+    pub(super) fn mark_blocked_stops(&mut self) {
+        let mut failed = self.failed_stops();
+        failed.retain(|stop| !stop.is_marked);
+        let blocked = if failed.is_empty() { BTreeSet::new() } else { self.failing_everywhere() };
+        let mark = |stop: FailedStop<'_>| {
+            let values = BTreeMap::from([(stop.attribute, Some(stop.key.to_owned()))]);
+            Message::Attributes { host: stop.place, values, transition_key: None }
+        };
+        let marks: Vec<Message> =
+            failed.into_iter().filter(|stop| blocked.contains(stop.resource)).map(mark).collect();
+        for message in marks {
+            self.multicast(&message);
+        }
     }
 
     /// Sets `on-fail=block` for the stops of those resources.
@@ -68,8 +105,11 @@ impl Node {
     pub(super) fn blocked_stop_warnings(&self) -> Vec<String> {
         let (blocked, failed) = (self.failing_everywhere(), self.failed_stops());
         let line = |id: &str| {
-            let hosts: Vec<&str> =
-                failed.iter().filter(|(name, _)| *name == id).map(|(_, host)| *host).collect();
+            let hosts: Vec<String> = failed
+                .iter()
+                .filter(|stop| stop.resource == id)
+                .map(|stop| self.replica.uname(stop.place))
+                .collect();
             (!hosts.is_empty() && self.fencing_enabled()).then(|| format!(
                 "{id} is blocked on {}: its stop has failed on several hosts, so no more are fenced for it. Fix the cause, \
                  stop it there yourself, then run `hafen crm resource cleanup {id}`",

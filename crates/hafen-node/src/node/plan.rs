@@ -215,6 +215,7 @@ impl Node {
         let Some(operations) = self.plan_is_due() else { return };
         let Some(cause) = self.planner.cause.take() else { return };
         let (now, (cib, plan)) = (self.now.epoch_seconds(), self.make_plan(&operations));
+        self.mark_blocked_stops();
         self.planner.overlap_at = None;
         self.planner.planned_around = operations.iter().map(|one| one.key.clone()).collect();
         self.planner.warnings = plan.warnings.clone();

@@ -315,6 +315,15 @@ fn a_stop_that_fails_on_several_hosts_at_once_fences_nobody() {
     world.ask(1, Request::Cleanup { resource: "c".to_owned(), host: None, failures: None });
     world.pass(60_000);
     assert_eq!((count(&world, "stop", "c"), fencings(&world)), (3, 0), "{}", world.story());
+    (1..=3).for_each(|host| ["monitor", "stop"].iter().for_each(|task| world.agents.work(host, "c", task)));
+    for host in ["host1", "host2", "host3"] {
+        world.ask(
+            1,
+            Request::Cleanup { resource: "c".to_owned(), host: Some(host.to_owned()), failures: None },
+        );
+        world.pass(10_000);
+    }
+    assert_eq!((running_on(&world, "c"), fencings(&world)), (vec![3], 0), "{}", world.story());
 }
 
 #[test]

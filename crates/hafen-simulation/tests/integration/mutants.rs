@@ -48,7 +48,7 @@ fn skipping_the_proof_is_caught_by_at_most_one_active() {
 
 #[test]
 fn acknowledging_before_the_sync_is_caught_by_acknowledged_changes_survive() {
-    is_caught(Mutant::AcknowledgeBeforeSync, &[Invariant::AcknowledgedChangesSurvive], 5);
+    is_caught(Mutant::AcknowledgeBeforeSync, &[Invariant::AcknowledgedChangesSurvive], 1);
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn applying_out_of_order_is_caught_by_same_order_same_state() {
 fn forgetting_to_plan_again_is_caught_by_settles_or_stops_in_time() {
     // What is forgotten may be the stop of a part without quorum.
     let by = [Invariant::Settles, Invariant::StopsInTime];
-    is_caught(Mutant::Node(Mistake::ForgetToPlanAgain), &by, 50);
+    is_caught(Mutant::Node(Mistake::ForgetToPlanAgain), &by, 47);
 }
 
 #[test]
@@ -95,37 +95,37 @@ fn fencing_after_a_boot_is_caught_by_no_ping_pong() {
 
 #[test]
 fn acknowledging_alone_is_caught_by_acknowledged_changes_survive() {
-    is_caught(Mutant::Node(Mistake::AcknowledgeAlone), &[Invariant::AcknowledgedChangesSurvive], 104);
+    is_caught(Mutant::Node(Mistake::AcknowledgeAlone), &[Invariant::AcknowledgedChangesSurvive], 35);
 }
 
 #[test]
 fn losing_results_with_their_daemon_is_caught_by_no_fencing_storm_or_at_most_one_active() {
     // The lost result may be that of a start. The executor then denies that the start ever began.
-    is_caught(Mutant::LoseResults, &[Invariant::NoFencingStorm, Invariant::AtMostOneActive], 15);
+    is_caught(Mutant::LoseResults, &[Invariant::NoFencingStorm, Invariant::AtMostOneActive], 12);
 }
 
 #[test]
 fn waiting_for_daemons_that_hang_is_caught_by_settles() {
-    is_caught(Mutant::Node(Mistake::WaitForTheHanging), &[Invariant::Settles], 29);
+    is_caught(Mutant::Node(Mistake::WaitForTheHanging), &[Invariant::Settles], 2);
 }
 
 #[test]
 fn taking_what_follows_a_copy_for_saved_is_caught_by_settles() {
-    is_caught(Mutant::Node(Mistake::CountCopyAsSaved), &[Invariant::Settles], 1);
+    is_caught(Mutant::Node(Mistake::CountCopyAsSaved), &[Invariant::Settles], 60);
 }
 
 #[test]
 fn believing_humans_rather_than_devices_is_caught_by_at_most_one_active() {
     // Both halves may also acknowledge changes.
     let by = [Invariant::AtMostOneActive, Invariant::AdviceIsSafe];
-    is_caught(Mutant::BelieveHumans, &by, 1);
+    is_caught(Mutant::BelieveHumans, &by, 25);
 }
 
 #[test]
 fn starting_resources_without_an_armed_watchdog_is_caught() {
     // A host that nobody resets goes on as it was: it hangs, or runs what others start, too.
     let by = [Invariant::Settles, Invariant::OffIsOff, Invariant::AtMostOneActive, Invariant::StopsInTime];
-    is_caught(Mutant::WatchdogIsNotArmed, &by, 14);
+    is_caught(Mutant::WatchdogIsNotArmed, &by, 8);
 }
 
 #[test]
@@ -162,21 +162,21 @@ fn is_found_without_the_ledger(likely: u64, fits: impl Fn(&str) -> bool) {
 
 #[test]
 fn without_the_ledger_a_refresh_and_a_daemons_death_promote_a_second_instance() {
-    is_found_without_the_ledger(2, |log| {
+    is_found_without_the_ledger(4, |log| {
         log.contains("disk is cleaned up") && log.contains("daemon is gone") && !log.contains("left:")
     });
 }
 
 #[test]
 fn without_the_ledger_a_host_leaves_after_a_failed_probe_and_its_resource_runs_twice() {
-    is_found_without_the_ledger(2, |log| {
+    is_found_without_the_ledger(53, |log| {
         log.contains("_monitor_0 ended: rc 1") && log.contains("exits: left") && !log.contains("still runs")
     });
 }
 
 /// Plays seeds under a mistake that the ownership ledger must make harmless.
 fn is_harmless(mistake: Mistake, seeds: u64) {
-    for kind in [Kind::Storm, Kind::Migration, Kind::Remote] {
+    for kind in [Kind::Storm, Kind::Migration, Kind::Remote, Kind::Promotable] {
         for seed in (Seed { kind, number: 1 }).range(seeds) {
             let report = run_seed(seed, Some(Mutant::Node(mistake)), false);
             assert!(report.violation.is_none(), "{}", describe(&report, Some(Mutant::Node(mistake)), 60));

@@ -80,9 +80,11 @@ fn full_hosts_are_upgraded_one_by_one() {
     }
 
     // The last old host is lost with the resource, and boots the new release.
-    crm(&lab, "host1", "resource move r host2");
+    crm(&lab, "host1", "configure location first r 200: host2");
+    crm(&lab, "host1", "resource clear r");
     runs_on(&lab, "host2");
     crm(&lab, "host1", "configure location second r 100: host1");
+    crm(&lab, "host1", "configure property stonith-action=off");
     lab.power().off("host2").expect("off");
     runs_on(&lab, "host1");
     lab.power().on("host2").expect("on");
