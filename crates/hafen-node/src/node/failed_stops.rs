@@ -41,6 +41,8 @@ impl Node {
         let on_places: BTreeSet<_> = failed.iter().map(|stop| (stop.resource, stop.place)).collect();
         let mut blocked = &repeated(fenced) | &repeated(on_places.into_iter().map(|(resource, _)| resource));
         blocked.extend(failed.iter().filter(|stop| stop.is_marked).map(|stop| stop.resource));
+        // A guest node that cannot be stopped keeps every other resource from starting. Only fencing its host ends that.
+        blocked.retain(|resource| self.replica.guest_in(resource).is_none());
         blocked
     }
 
