@@ -167,9 +167,17 @@ impl World {
             let replica = daemon.node.replica();
             let succeeded = replica.fence_history.iter().filter(|entry| entry.result.outcome.is_ok());
             // What a daemon has from its disk alone says nothing of a host that it has not heard since: that may have been back.
-            let was_heard = replica.hosts.get(&start.target).is_some_and(|record| !record.boot_id.is_empty());
-            let is_seen =
-                |start: &&FenceStart| was_heard || self.causes.ended_us(&start.id) >= Some(daemon.started_us);
+            // A record of the fenced run itself, from a member that never got the proof, is from before.
+            let was_heard = |earlier: &FenceStart| {
+                replica.hosts.get(&start.target).is_some_and(|record| {
+                    let is_from_before = record.incarnation == earlier.target_incarnation
+                        && !matches!(record.state, HostState::Down { .. });
+                    !record.boot_id.is_empty() && !is_from_before
+                })
+            };
+            let is_seen = |start: &&FenceStart| {
+                was_heard(start) || self.causes.ended_us(&start.id) >= Some(daemon.started_us)
+            };
             let ended = succeeded.map(|entry| &entry.start).filter(is_seen);
             // A member may hear late that the one who fenced is gone with the answer, or has given it up.
             let is_done_still = |start: &&FenceStart| {
