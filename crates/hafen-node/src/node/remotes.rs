@@ -122,10 +122,18 @@ impl Node {
         plan.actions.retain(|action| kept.contains(&action.id));
     }
 
-    /// The machine of a guest that does not answer stops without waiting for the connection's stop, which a hanging monitor holds up.
+    /// The VM of a guest node that has failed or does not answer stops without waiting for the connection's stop, which a hanging monitor holds up.
     fn stop_silent_guests_at_once(&self, plan: &mut Plan) {
-        let is_silent =
-            |name: &str| self.replica.machine_of(name).is_some() && self.replica.connection_has_failed(name);
+        let is_healthy = |machine: &str| {
+            self.replica
+                .places()
+                .any(|place| place.status.resources.get(machine).is_some_and(history::is_healthy))
+        };
+        let is_silent = |name: &str| {
+            self.replica
+                .machine_of(name)
+                .is_some_and(|machine| self.replica.connection_has_failed(name) || !is_healthy(machine))
+        };
         let closings: BTreeMap<u32, String> = (plan.actions.iter())
             .filter_map(|action| match operation(action)? {
                 (name, "stop") if is_silent(name) => {

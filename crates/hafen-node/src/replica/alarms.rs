@@ -254,9 +254,11 @@ impl Replica {
             Some((host, since(history)?))
         });
         let remotes = present().filter(|_| with_remotes).flat_map(|(_, record)| &record.status.remotes);
-        let on_remotes = remotes.filter_map(|(name, remote)| {
-            Some((HostId::of_remote(name), since(remote.status.resources.get(resource)?)?))
-        });
+        // The record of a node that does not answer may be from before its fencing.
+        let on_remotes =
+            remotes.filter(|(name, _)| !self.connection_has_failed(name)).filter_map(|(name, remote)| {
+                Some((HostId::of_remote(name), since(remote.status.resources.get(resource)?)?))
+            });
         on_hosts.chain(on_remotes).collect()
     }
 

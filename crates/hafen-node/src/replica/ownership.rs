@@ -7,6 +7,7 @@ use hafen_cib::views::{Resource, ResourceKind};
 use hafen_ownership::{Act, Claims, LostSites, Operation, Permit, Rule, Site, Standing as Trust};
 use hafen_protocol::HostId;
 use hafen_protocol::message::Execute;
+use hafen_protocol::remote::Closed;
 use hafen_vm::{DEFINITION, Guest};
 
 use super::{HostRecord, HostState, Replica, Standing};
@@ -202,7 +203,7 @@ impl Replica {
         };
         let machine = self.machine_of(name);
         let is_off = match machine {
-            Some(machine) => !self.may_be_active_here(machine),
+            Some(machine) => !self.may_be_active_here(machine) && !self.may_be_active_out_of_reach(machine),
             None => !self.properties().fencing_enabled && self.connection_has_failed(name),
         };
         let inside = self.properties().remotes.get(name).and_then(|remote| remote.primitive.as_deref());
@@ -222,6 +223,16 @@ impl Replica {
             is_probed: can_run_there && is_awaited,
         };
         (!is_off).then_some(site)
+    }
+
+    /// Whether a lost host or a disconnected remote node has a claim for a resource, and has yet to be fenced.
+    fn may_be_active_out_of_reach(&self, resource: &str) -> bool {
+        let closed = self.closed.values().filter_map(|closed| match closed {
+            Closed::Lost(last) => Some(&last.status),
+            Closed::Empty { .. } => None,
+        });
+        let mut all = self.places().map(|place| place.status).chain(closed);
+        self.properties().fencing_enabled && all.any(|status| status.claims.may_run(resource))
     }
 
     /// Whether no location constraint limits the `resource-discovery` of a resource.
