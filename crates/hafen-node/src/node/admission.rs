@@ -12,6 +12,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use hafen_ownership::{Act, Admitted, Claim, Obstacle, Operation, Rule};
+use hafen_protocol::handover::Step;
 use hafen_protocol::message::{Execute, Message, OperationResult, ResourceHistory};
 use hafen_protocol::{CopyOnChange, HostId};
 use hafen_scheduler::{ActionKind, Plan};
@@ -201,7 +202,10 @@ impl Node {
     fn order_refused(&mut self, refused: &Refused) -> String {
         let (order, why) = (&refused.operation, self.refusal_reason(refused));
         let before = self.admission.refused.insert(order.resource.clone(), order.clone());
-        let is_plan_wrong = refused.obstacles.iter().any(|obstacle| self.plan_knew_of(order, obstacle));
+        // Without fencing, the VM of a broken migration may have been started elsewhere meanwhile. Its resume then has to wait.
+        let may_wait = Step::named(&order.task).is_some() && !self.fencing_enabled();
+        let is_plan_wrong =
+            !may_wait && refused.obstacles.iter().any(|obstacle| self.plan_knew_of(order, obstacle));
         if is_plan_wrong || before.is_none() {
             let site = order.place.clone().unwrap_or_else(|| self.replica.uname(order.host));
             self.log(events::order_refused(order, &site, &why, is_plan_wrong));
