@@ -41,8 +41,14 @@ impl Node {
         let on_places: BTreeSet<_> = failed.iter().map(|stop| (stop.resource, stop.place)).collect();
         let mut blocked = &repeated(fenced) | &repeated(on_places.into_iter().map(|(resource, _)| resource));
         blocked.extend(failed.iter().filter(|stop| stop.is_marked).map(|stop| stop.resource));
-        // A guest node that cannot be stopped keeps every other resource from starting. Only fencing its host ends that.
-        blocked.retain(|resource| self.replica.guest_in(resource).is_none());
+        // A guest node that cannot be stopped keeps every other resource from starting, and a resource that is blocked on a remote
+        // node pins its connection. Only a fencing ends that.
+        let on_remote = |resource: &str| {
+            failed
+                .iter()
+                .any(|stop| stop.resource == resource && !self.replica.hosts.contains_key(&stop.place))
+        };
+        blocked.retain(|resource| self.replica.guest_in(resource).is_none() && !on_remote(resource));
         blocked
     }
 
