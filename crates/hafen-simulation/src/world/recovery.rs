@@ -92,11 +92,20 @@ impl World {
         let plan = hafen_scheduler::schedule(&node.planning_cib(), self.now_of(member.host).epoch_seconds());
         let is_busy =
             |unit: &str| node.replica().awaited_orders(true).any(|one| outermost(&one.resource) == unit);
+        // A start needs its probe, and a host that has just booted runs only so many at a time.
+        let awaits_probe = |id: &str| {
+            let mut probing =
+                node.replica().hosts.values().filter(|host| {
+                    host.status.orders().any(|one| one.task == "monitor" && one.interval_ms == 0)
+                });
+            probing.any(|host| !host.status.resources.contains_key(id))
+        };
         let late = plan.actions.iter().find_map(|action| match &action.kind {
             ActionKind::Resource { resource, task, .. } if task == "start" => {
                 let unit = outermost(&resource.id);
                 let is_due = self.to_recover.get(&resource.id) == Some(&lost);
-                (is_due && is_independent(node, unit) && !is_busy(unit)).then(|| resource.id.clone())
+                (is_due && is_independent(node, unit) && !is_busy(unit) && !awaits_probe(&resource.id))
+                    .then(|| resource.id.clone())
             }
             _ => None,
         });
