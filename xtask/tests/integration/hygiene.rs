@@ -38,18 +38,23 @@ fn unsafe_lives_in_one_crate() {
 
 #[test]
 fn files_and_lines_stay_short() {
+    let mut too_long = Vec::new();
     for (name, text) in sources() {
         let limit =
             LONG_FILES.iter().find(|(file, _)| *file == name).map_or(FILE_LINES_MAXIMUM, |(_, lines)| *lines);
         let lines = text.lines().count();
-        assert!(lines <= limit, "{name} has {lines} lines, {limit} are allowed: what does it hide?");
+        too_long
+            .extend((lines > limit).then(|| format!("{name} has {lines} lines, and {limit} are allowed")));
         let is_test = name.contains("/tests") || name.ends_with("tests.rs") || name.ends_with("metadata.rs");
         let code = text.lines().take_while(|line| !line.starts_with("mod tests {"));
         for (number, line) in code.enumerate().filter(|_| !is_test) {
             let length = line.chars().count();
-            assert!(length <= LINE_CHARACTERS_MAXIMUM, "{name}:{} has {length} characters", number + 1);
+            if length > LINE_CHARACTERS_MAXIMUM {
+                too_long.push(format!("{name}:{} has {length} characters", number + 1));
+            }
         }
     }
+    assert!(too_long.is_empty(), "{}", too_long.join("\n"));
 }
 
 #[test]

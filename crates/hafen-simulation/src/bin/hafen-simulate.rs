@@ -32,7 +32,8 @@ struct Arguments {
     seeds: u64,
     /// The first seed: a number, or storm-NUMBER for storms (a few kinds of faults, again and again within minutes), or
     /// migration-NUMBER for storms with broken live migrations, remote-NUMBER for storms with remote nodes,
-    /// bundle-NUMBER for storms with bundles, promotable-NUMBER for storms with a promotable clone and an administrator, slow-NUMBER for storms with stops and migrations that take minutes.
+    /// bundle-NUMBER for storms with bundles, promotable-NUMBER for storms with a promotable clone and an administrator,
+    /// slow-NUMBER for storms with stops and migrations that take minutes.
     #[arg(long, default_value = "1")]
     first: Seed,
     /// Threads; as many as there are cores when not given.
