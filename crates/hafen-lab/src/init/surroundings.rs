@@ -108,7 +108,12 @@ fn installed_services(layout: &Layout, spec: &LabSpec, net: &NetSpec, name: &str
     let receiver = layout.receivers().join(format!("{name}.sock")).display().to_string();
     let plain = |service: Service| Service { restart: true, notifies: false, ..service };
     // A unit has the first command as its `ExecStartPre=`.
-    let corosync = ["-c", "/usr/bin/hafen ring-check && exec /usr/sbin/corosync -f"];
+    // Corosync must not get real-time priority, which is its default: while it spins, the switch that it waits for would not run.
+    let corosync = [
+        "-c",
+        "/usr/bin/hafen ring-check && exec prlimit --rtprio=0 setpriv --bounding-set -sys_nice --inh-caps -sys_nice \
+         /usr/sbin/corosync -f",
+    ];
     let libvirt = super::libvirt::SERVICES.iter().filter(|_| spec.libvirt().is_some());
     let mut services: Vec<Service> = libvirt
         .map(|(name, command)| Service { enabled: true, ..service(name, "/bin/sh", &["-c", command]) })
