@@ -90,6 +90,10 @@ impl Device {
         if let Some(delay) = self.delay(hosts, delay_seconds) {
             parameters.entry("pcmk_delay_base".to_owned()).or_insert(delay);
         }
+        if self.agent == "fence_ipmilan" {
+            // By default it sleeps 2 s before it reads the power state. The state is the proof, and it is polled until it is off.
+            parameters.entry("power_wait".to_owned()).or_insert_with(|| "0".to_owned());
+        }
         let id = escape(&self.id);
         let mut resource =
             format!("<primitive id=\"{id}\" class=\"stonith\" type=\"{}\">", escape(&self.agent));
@@ -229,6 +233,14 @@ mod tests {
         assert!(xml.constraints[0].contains("node=\"host1\" score=\"-INFINITY\""));
         let second = Device::parse("fence_ipmilan:pcmk_host_list=host2").unwrap().xml(&hosts(), 5);
         assert!(!second.resource.contains("pcmk_delay_base"), "{}", second.resource);
+    }
+
+    #[test]
+    fn ipmi_does_not_sleep_before_its_proof_unless_asked_to() {
+        let xml = |text: &str| Device::parse(text).unwrap().xml(&hosts(), 5).resource;
+        assert!(xml("fence_ipmilan:ip=x").contains("name=\"power_wait\" value=\"0\""));
+        assert!(xml("fence_ipmilan:ip=x,power_wait=4").contains("name=\"power_wait\" value=\"4\""));
+        assert!(!xml("fence_ilo3:ip=x").contains("power_wait"));
     }
 
     #[test]

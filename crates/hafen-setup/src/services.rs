@@ -21,6 +21,9 @@ const SERVICE_TIMEOUT: Duration = Duration::from_secs(90);
 const TOOL_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long the first try of a question to Corosync may take.
 const FIRST_TRY_TIMEOUT: Duration = Duration::from_secs(5);
+/// How often a reload is tried again while Corosync is busy, and the pause before each try.
+const RELOAD_RETRIES: u32 = 60;
+const RELOAD_PAUSE: Duration = Duration::from_millis(500);
 /// Between two looks at a program that runs.
 const LOOK_INTERVAL: Duration = Duration::from_millis(10);
 /// No more is read of what a program prints (64 MiB: it may be a CIB).
@@ -258,7 +261,15 @@ impl Services {
     /// # Errors
     /// When Corosync does not take it.
     pub fn reload_corosync(&self) -> Result<(), SetupError> {
-        let said = self.tool("corosync-cfgtool", &["-R"])?;
+        let mut said = self.tool("corosync-cfgtool", &["-R"])?;
+        // Corosync refuses all requests while a ring forms, as it does right after a join.
+        for _ in 0..RELOAD_RETRIES {
+            if said.status.success() || !summary(&said).contains("CS_ERR_TRY_AGAIN") {
+                break;
+            }
+            std::thread::sleep(RELOAD_PAUSE);
+            said = self.tool("corosync-cfgtool", &["-R"])?;
+        }
         if said.status.success() {
             return Ok(());
         }
@@ -472,16 +483,4 @@ fn wait(child: &mut Child, timeout: Duration) -> std::io::Result<Option<ExitStat
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_question_that_hangs_is_asked_again() {
-        let root = tempfile::tempdir().expect("a folder");
-        let services = Services::find(&Paths::new(root.path())).expect("found").with_tools(root.path());
-        let script =
-            "#!/bin/sh\nmkdir $0.asked && exec sleep 600\necho 'runtime.members.3.status (str) = joined'\n";
-        disk::write_whole(&root.path().join("corosync-cmapctl"), script.as_bytes(), 0o755).expect("written");
-        assert_eq!(services.ring_members().expect("an answer"), [3]);
-    }
-}
+mod tests;
