@@ -142,7 +142,7 @@ impl Votequorum {
         if self.is_quorate(at) {
             return;
         }
-        let device = usize::from(self.settings.device);
+        let device = usize::from(self.settings.device && !self.waits_for(at).is_subset(absent));
         for host in self.hosts.values_mut().filter(|host| host.ring == Some(ring)) {
             host.expected = Some((host.nodes.difference(absent).count() + device).max(1));
         }

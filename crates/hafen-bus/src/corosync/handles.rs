@@ -306,10 +306,18 @@ impl Handles {
         };
         let absent: u32 = without.iter().map(votes_of).sum();
         // What is expected now may have been lowered before, for some of the same hosts.
-        let configured: u32 = self.node_list()?.hosts.keys().map(votes_of).sum();
+        let hosts = self.node_list()?.hosts;
+        let configured: u32 = hosts.keys().map(votes_of).sum();
         let configured = configured.saturating_add(self.number("quorum.device.votes").unwrap_or(0));
         let expected = info.highest_expected.max(info.node_expected_votes).max(configured);
-        let expected = expected.saturating_sub(absent).max(1);
+        let is_member = |host: &HostId| {
+            let info = votequorum::get_info(&votes, NodeId::from(host.0));
+            info.is_ok_and(|info| matches!(info.node_state, votequorum::NodeState::Member))
+        };
+        // When all missing hosts are off, a quorum device has no other partition to vote for, and its vote is not needed.
+        let all_are_off = hosts.keys().all(|host| without.contains(host) || is_member(host));
+        let present: u32 = hosts.keys().filter(|host| is_member(host)).map(votes_of).sum();
+        let expected = if all_are_off { present } else { expected.saturating_sub(absent) }.max(1);
         votequorum::set_expected(&votes, expected).map_err(|error| failure("lower the expected votes", error))
     }
 

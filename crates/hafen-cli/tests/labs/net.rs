@@ -259,6 +259,7 @@ scenarios! {
     rejoin: "net-rejoin",
     rolling_restart: "net-rolling-restart",
     quorum_device: "net-qdevice",
+    full_quorum_device_failed: "net-qdevice-failed",
     full_one_dead_for_good: "net-one-dead",
     lan_lost: "net-lan-lost",
     double_shoot: "net-double-shoot",

@@ -76,7 +76,7 @@ macro_rules! built_in {
 }
 
 /// The scenarios that are part of the program.
-const BUILT_IN: [BuiltIn; 29] = [
+const BUILT_IN: [BuiltIn; 30] = [
     built_in!("failover", "commands", "events"),
     built_in!("migrate", "commands", "events"),
     built_in!("daemon-killed", "commands", "events"),
@@ -107,6 +107,7 @@ const BUILT_IN: [BuiltIn; 29] = [
     built_in!("net-rejoin", "stand", "commands", "events", "other.xml", "kept.sh"),
     built_in!("net-rolling-restart", "stand", "commands", "events"),
     built_in!("net-qdevice", "stand", "commands", "events"),
+    built_in!("net-qdevice-failed", "stand", "commands", "events"),
     built_in!("net-all-at-once", "stand", "commands", "events"),
     built_in!("net-alone", "stand", "commands", "events"),
     built_in!("net-one-dead", "stand", "commands", "events"),
