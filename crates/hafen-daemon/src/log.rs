@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use hafen_cib::Cib;
 use hafen_node::api::ConfigurationChanged;
 use hafen_protocol::client::{Event, Reply};
 
@@ -41,7 +42,7 @@ pub(crate) struct SharedEvents(Mutex<VecDeque<Event>>);
 /// What is written to files.
 enum Item {
     Event(Box<Event>),
-    Input { number: u64, xml: String },
+    Input { number: u64, cib: Box<Cib>, now_seconds: u64 },
     Change(Box<ConfigurationChanged>),
 }
 
@@ -109,8 +110,9 @@ impl EventLog {
     }
 
     /// Saves the input of a transition, so that its decision can be made again later.
-    pub(crate) fn save_input(&mut self, number: u64, xml: String, now_seconds: u64) {
-        self.write(Item::Input { number, xml: dated(xml, now_seconds) });
+    pub(crate) fn save_input(&mut self, number: u64, cib: Box<Cib>, now_seconds: u64) {
+        // The writer makes the text. For a large cluster that would delay the first step of the plan.
+        self.write(Item::Input { number, cib, now_seconds });
     }
 
     /// Keeps on record how the configuration changed.
@@ -146,14 +148,10 @@ impl EventLog {
 }
 
 /// The CIB with the time that the scheduler was told, as Pacemaker's tools expect it in a saved input.
-fn dated(xml: String, now_seconds: u64) -> String {
-    match xml.find("<cib ") {
-        Some(at) if !xml.contains("execution-date=") => {
-            let (head, rest) = xml.split_at(at + "<cib ".len());
-            format!("{head}execution-date=\"{now_seconds}\" {rest}")
-        }
-        _ => xml,
-    }
+fn dated(mut cib: Cib, now_seconds: u64) -> String {
+    let root = cib.root().node();
+    cib.document_mut().set_attribute(root, "execution-date", &now_seconds.to_string());
+    cib.to_xml()
 }
 
 fn write_items(folder: &Path, items: &Receiver<Item>) {
@@ -161,7 +159,7 @@ fn write_items(folder: &Path, items: &Receiver<Item>) {
     while let Ok(item) = items.recv() {
         let outcome = match item {
             Item::Event(event) => append(folder, &event),
-            Item::Input { number, xml } => save(folder, number, &xml),
+            Item::Input { number, cib, now_seconds } => save(folder, number, &dated(*cib, now_seconds)),
             Item::Change(change) => changes::add(folder, &change),
         };
         if let Err(error) = &outcome
@@ -271,7 +269,8 @@ mod tests {
 
     #[test]
     fn saved_inputs_carry_their_time() {
-        assert_eq!(dated("<cib epoch=\"1\"/>".into(), 7), "<cib execution-date=\"7\" epoch=\"1\"/>");
+        let saved = Cib::parse(&dated(Cib::default(), 7)).expect("a CIB");
+        assert_eq!(saved.root().attribute("execution-date"), Some("7"));
         let folder = tempfile::tempdir().expect("a folder");
         save(folder.path(), 3, "<cib/>").expect("saved");
         assert_eq!(input(folder.path(), 3).expect("it is there"), "<cib/>");
