@@ -324,6 +324,13 @@ pub(crate) fn not_drained(resource: &str, host: &str, why: &str) -> Event {
     of_resource(resource, event("drain", text, format!("{host} is shutting down")))
 }
 
+/// The coordinator clears the fail counts of a resource with `retry-pause`.
+pub(crate) fn failures_cleared(resource: &str, is_down: bool) -> Event {
+    let why = if is_down { "so that it is started again" } else { "because it has run for an hour" };
+    let text = format!("the failures of {resource} are cleared {why}");
+    of_resource(resource, event("retry", text, "retry-pause"))
+}
+
 /// A broken migration is settled.
 pub(crate) fn migration_settled(order: &Execute, has_moved: bool) -> Event {
     let (source, target) = crate::history::migration_of(order).unwrap_or_default();

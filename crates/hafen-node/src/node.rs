@@ -45,14 +45,18 @@ mod remotes;
 mod replicated;
 mod report;
 mod requests;
+mod retries;
 mod room;
 #[cfg(feature = "mistakes")]
 mod sabotage;
 mod solo;
 mod starts;
+mod startup;
 mod steps;
+mod stopwatches;
 mod unfenced;
 mod view;
+mod waits;
 mod witness;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -127,6 +131,8 @@ pub struct Node {
     local: local::Local,
     admission: admission::Admission,
     planner: planner::Planner,
+    retries: retries::Retries,
+    stopwatches: stopwatches::Stopwatches,
     requests: requests::Requests,
     /// What this member was asked to change, where it coordinates.
     change_queue: change_queue::ChangeQueue,
@@ -197,6 +203,8 @@ impl Node {
             local,
             admission: admission::Admission::default(),
             planner: planner::Planner::default(),
+            retries: retries::Retries::default(),
+            stopwatches: stopwatches::Stopwatches::default(),
             requests: requests::Requests::default(),
             change_queue: change_queue::ChangeQueue::default(),
             log: log::Log::default(),
@@ -275,7 +283,10 @@ impl Node {
         self.step_starts();
         self.step_load();
         self.step_copies();
+        self.step_stopwatches();
+        self.step_retries();
         self.step_plan();
+        self.step_clean_hosts();
         self.step_dampings();
         self.step_pulse();
         self.step_requests();
@@ -340,6 +351,7 @@ impl Machine for Node {
             self.damping_timeout(),
             self.pulse_timeout(),
             self.copies_timeout(),
+            self.retries_timeout(),
         ];
         let due = own.into_iter().chain(waits).flatten().min()?;
         // What could not be sent stays due.

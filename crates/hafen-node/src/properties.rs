@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_cib::Cib;
+use hafen_cib::views::{Resource, ResourceKind};
 use hafen_protocol::message::ProofLevel;
 use hafen_scheduler::bundles::{self, Inside, Replica};
 use hafen_scheduler::joined::{self, Connection};
@@ -30,6 +31,8 @@ pub(crate) struct Properties {
     pub confined: Option<BTreeSet<String>>,
     /// See [`proof_minimum`].
     pub proof_minimum: ProofLevel,
+    /// The `retry-pause` of each resource that is retried, in milliseconds.
+    pub(crate) retry_pauses_ms: BTreeMap<String, u64>,
     /// `start-failure-is-fatal`.
     pub start_failure_is_fatal: bool,
     /// See [`watchdog_to_note`].
@@ -50,6 +53,29 @@ pub(crate) struct Remote {
     pub certificate: String,
     /// Of a bundle's node: the one resource that it runs.
     pub primitive: Option<String>,
+}
+
+const RETRY_PAUSE_MINIMUM_MS: u64 = 1_000;
+
+/// The managed resources outside of clones that have a `retry-pause` and are meant to run. An `on-fail` that keeps them down wins.
+fn retry_pauses_ms(cib: &Cib) -> BTreeMap<String, u64> {
+    let pause = |resource: Resource<'_>| {
+        let pause_ms = hafen_scheduler::score::parse_milliseconds(resource.meta(hafen_vm::RETRY_PAUSE)?)?;
+        let mut parents = std::iter::successors(resource.parent(), |one| one.parent());
+        let mut operations = resource.operations().into_iter().filter(|one| one.name() != "stop");
+        let is_retried = pause_ms > 0
+            && parents.all(|parent| parent.kind() == ResourceKind::Group)
+            && !resource.meta("target-role").is_some_and(|role| role.eq_ignore_ascii_case("Stopped"))
+            && resource.meta_boolean("is-managed")
+            && !resource.meta_boolean("maintenance")
+            && !operations.any(|one| matches!(one.option("on-fail"), Some("stop" | "block" | "standby")));
+        is_retried.then(|| (resource.id().to_owned(), pause_ms.max(RETRY_PAUSE_MINIMUM_MS)))
+    };
+    if cib.property_boolean("maintenance-mode") {
+        BTreeMap::new()
+    } else {
+        cib.primitives().filter_map(pause).collect()
+    }
 }
 
 impl Properties {
@@ -73,6 +99,7 @@ impl Properties {
             startup_probes: cib.property_boolean("enable-startup-probes"),
             confined: confined(cib),
             proof_minimum: proof_minimum(cib),
+            retry_pauses_ms: retry_pauses_ms(cib),
             start_failure_is_fatal: cib.property_boolean("start-failure-is-fatal"),
             watchdog_to_note: watchdog_to_note(cib),
             patient_without_quorum: patient_without_quorum(cib),

@@ -9,6 +9,7 @@
 //! snapshot of the state as it is by then, again and again until one succeeds.
 
 mod format;
+mod records;
 mod recovery;
 #[cfg(test)]
 mod tests;
@@ -100,6 +101,7 @@ pub struct Store {
     hosts: Option<BTreeMap<HostId, String>>,
     alarms: Vec<Alarm>,
     fencings: Vec<FenceEntry>,
+    clean_hosts: BTreeSet<HostId>,
     generation: u64,
     /// The newest generation that is known to be on disk as a whole.
     complete: Option<u64>,
@@ -141,6 +143,7 @@ impl Store {
             hosts: recovered.hosts.clone(),
             alarms: recovered.alarms.clone(),
             fencings: recovered.fencings.clone(),
+            clean_hosts: recovered.clean_hosts.clone(),
             generation,
             complete,
             kept: complete,
@@ -195,23 +198,6 @@ impl Store {
             self.begin_generation(state);
         }
         ticket
-    }
-
-    /// Stores what ran on several hosts at once, and the fencings on record, unless that is what is stored.
-    pub fn keep_records<S: StoredState>(&mut self, alarms: &[Alarm], fencings: &[FenceEntry], state: &S) {
-        // An entry never changes.
-        let newest = |all: &[FenceEntry], id: &str| all.last().is_none_or(|entry| entry.start.id == id);
-        let id = fencings.last().map_or("", |entry| &entry.start.id);
-        let is_known = self.fencings.len() == fencings.len() && newest(&self.fencings, id);
-        if self.alarms == alarms && is_known {
-            return;
-        }
-        self.alarms = alarms.to_vec();
-        self.fencings = fencings.to_vec();
-        self.next_ticket();
-        if !self.is_failed() {
-            self.begin_generation(state);
-        }
     }
 
     /// Keeps a state that lost a merge as `cib-conflict-NUMBER-LABEL.xml` (of the label only letters, digits and `-`),
@@ -376,6 +362,7 @@ impl Store {
             hosts: self.hosts.clone(),
             alarms: self.alarms.clone(),
             fencings: self.fencings.clone(),
+            clean_hosts: self.clean_hosts.clone(),
             digest: digest.clone(),
             xml: state.to_xml(),
         };

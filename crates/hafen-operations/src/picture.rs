@@ -125,7 +125,8 @@ impl Picture {
             |resource: &Whereabouts| resource.is_primitive && machines.contains(resource.name.as_str());
         let unclean: BTreeSet<&str> = self.lost_hosts().collect();
         let is_down = |resource: &Whereabouts| {
-            resource.has_failed || resource.hosts.iter().all(|host| unclean.contains(host.as_str()))
+            let is_gone = resource.hosts.iter().all(|host| unclean.contains(host.as_str()));
+            resource.has_failed || is_gone && !self.awaits_probe(resource)
         };
         let all = self.resources.iter().zip(&self.conditions);
         let wanted =
@@ -134,13 +135,28 @@ impl Picture {
         (down.len(), down.iter().filter(|down| **down).count())
     }
 
+    /// Whether a resource may well be running, and only its probe is missing.
+    fn awaits_probe(&self, resource: &Whereabouts) -> bool {
+        resource.hosts.is_empty()
+            && self.sees_all()
+            && self.lost_hosts().next().is_none()
+            && self.is_unknown(resource)
+    }
+
     /// The answer before all else: whether the machines run. Nothing where there are none.
     #[must_use]
     pub fn headline(&self) -> Option<String> {
+        let is_vm =
+            |name: &str| self.status.resources.iter().any(|one| one.id == name && one.virtual_machine);
+        let unknown = self.resources.iter().filter(|one| self.awaits_probe(one) && is_vm(&one.name)).count();
         match self.machines() {
             (0, _) => None,
             _ if !self.sees_all() => {
                 Some(format!("{} cannot tell how the machines on other hosts are", self.status.host))
+            }
+            (_, 0) if unknown == 1 => Some("The state of 1 VM is unknown until it is probed".to_owned()),
+            (_, 0) if unknown > 1 => {
+                Some(format!("The state of {unknown} VMs is unknown until they are probed"))
             }
             (1, 0) => Some("The machine runs".to_owned()),
             (1, 1) => Some("The machine is down".to_owned()),
@@ -174,6 +190,11 @@ impl Picture {
         resource.is_primitive
             && resource.hosts.is_empty()
             && report.is_some_and(|report| report.state == UNKNOWN)
+    }
+
+    /// The operation, fencing or pause that delays the start of a resource.
+    pub(crate) fn waits_for(&self, name: &str) -> Option<&str> {
+        self.status.resources.iter().find(|report| report.id == name)?.waits_for.as_deref()
     }
 
     /// A resource with how it is.

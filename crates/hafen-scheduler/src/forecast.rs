@@ -108,8 +108,8 @@ pub fn forecast(cib: &Cib, now: u64, lost_hosts: &[String]) -> Forecast {
         }
     }
     let before = run::unpack(cib, now, Options::default());
-    let mut after = run::unpack(&changed, now, Options { explain: true, ..Options::default() });
-    after.run_all();
+    let changed = crate::corrections::applied(&changed);
+    let after = run::decide(&changed, now, Options { explain: true, ..Options::default() });
     result.have_quorum = after.properties.have_quorum;
     let (places_before, places_after) = (before.places_now(), after.places_planned());
     let guests: Vec<String> = result.lost_hosts.iter().flat_map(|host| guests_on(cib, host)).collect();

@@ -8,6 +8,7 @@ mod build;
 pub mod bundles;
 pub mod capacity;
 pub mod cluster;
+pub mod corrections;
 pub mod date;
 pub mod explain;
 mod fencing;

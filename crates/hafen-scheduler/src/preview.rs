@@ -4,6 +4,7 @@ use std::fmt;
 
 use hafen_cib::Cib;
 
+use crate::corrections;
 use crate::date::Seconds;
 use crate::forecast::{Fate, Hindrance};
 use crate::model::{Cluster, Role, Variant};
@@ -22,7 +23,7 @@ pub struct Preview {
     pub is_last_host: bool,
     /// What protects the cluster now, and would not any more.
     pub gaps: Vec<Gap>,
-    /// What is wrong with the changed configuration, and is not with the present one.
+    /// What is wrong with the changed configuration, and is not with the present one. Also what its consequences wait for.
     pub warnings: Vec<String>,
 }
 
@@ -121,8 +122,9 @@ impl fmt::Display for Hindrance {
 #[must_use]
 pub fn preview(before: &Cib, after: &Cib, seconds: u64) -> Preview {
     let now = Seconds::try_from(seconds).unwrap_or(Seconds::MAX);
-    let present = run::decide(before, now, Options::default());
-    let changed = run::decide(after, now, Options { explain: true, ..Options::default() });
+    let inputs = [before, after].map(corrections::applied);
+    let present = run::decide(&inputs[0], now, Options::default());
+    let changed = run::decide(&inputs[1], now, Options { explain: true, ..Options::default() });
     let due = present.consequences();
     let mut consequences = changed.consequences();
     consequences.retain(|consequence| !due.contains(consequence));
@@ -135,6 +137,11 @@ pub fn preview(before: &Cib, after: &Cib, seconds: u64) -> Preview {
     gaps.retain(|gap| !(is_last_host && gap.is_standby()));
     warnings
         .retain(|warning| !known.contains(warning) && !gaps.iter().any(|gap| gap.to_string() == *warning));
+    for wait in corrections::read(before) {
+        let is_delayed =
+            |one: &Consequence| one.to.as_ref().is_some_and(|host| wait.delays(&one.subject, host));
+        warnings.extend(consequences.iter().any(is_delayed).then(|| wait.sentence()));
+    }
     Preview { consequences, idle, is_last_host, gaps, warnings }
 }
 

@@ -54,9 +54,20 @@ pub fn schedule(cib: &Cib, now: u64) -> Plan {
 /// Runs all steps as a cluster does. Pacemaker's rules can have a resource migrate although what it is ordered after restarts. That
 /// cannot be carried out, so the resource is stopped and started instead.
 pub(crate) fn decide(cib: &Cib, now: Seconds, options: Options) -> Cluster<'_> {
+    decide_with(cib, now, options, |_| ()).0
+}
+
+/// The same, and what `inspect` reads from the state before the decision.
+pub(crate) fn decide_with<T>(
+    cib: &Cib,
+    now: Seconds,
+    options: Options,
+    inspect: impl Fn(&Cluster<'_>) -> T,
+) -> (Cluster<'_>, T) {
     let mut restarted = BTreeSet::new();
     loop {
         let mut cluster = unpack(cib, now, options);
+        let before = inspect(&cluster);
         restarted.iter().for_each(|id: &String| cluster.forbid_migration(id));
         cluster.run_all();
         let count = restarted.len();
@@ -64,7 +75,7 @@ pub(crate) fn decide(cib: &Cib, now: Seconds, options: Options) -> Cluster<'_> {
             restarted.extend(migrations_on_cycles(&cluster.build_plan()));
         }
         if restarted.len() == count {
-            return cluster;
+            return (cluster, before);
         }
     }
 }

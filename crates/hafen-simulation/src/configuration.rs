@@ -52,14 +52,17 @@ impl Configuration {
         }
     }
 
-    /// Gives those guests priorities, a limit on starts, and a drain that ends soon.
+    /// Gives those guests priorities, retries, a limit on starts, and a drain that ends soon.
     pub fn use_pacing(&mut self) {
         let pair = |owner: &str, name: &str, value: &str| {
             format!(r#"<nvpair id="{owner}-{name}" name="{name}" value="{value}"/>"#)
         };
         for (id, priority) in self.exclusive.iter().zip(["0", "5", "-5"].into_iter().cycle()) {
             let meta = format!(r#"<meta_attributes id="{id}-meta">"#);
-            self.xml = self.xml.replace(&meta, &(meta.clone() + &pair(id, "priority", priority)));
+            self.xml = self.xml.replace(
+                &meta,
+                &(meta.clone() + &pair(id, "priority", priority) + &pair(id, "retry-pause", "10s")),
+            );
         }
         let properties = [("vm-start-limit", "2"), ("vm-boot-time", "3s"), ("drain-timeout", "5s")];
         let pairs = properties.map(|(name, value)| pair("option", name, value)).concat();

@@ -75,7 +75,7 @@ impl Node {
             }
             body if !acl::applies(self.replica.cib(), &user) => self.client_asks(request, body),
             Request::Cib { status } => {
-                let cib = if status { self.live_cib() } else { self.replica.cib().clone() };
+                let cib = if status { self.client_cib() } else { self.replica.cib().clone() };
                 let view = acl::workable_view(cib.document(), &user);
                 let reply = match view {
                     Some(view) => Reply::Xml { xml: view.to_xml() },
@@ -250,6 +250,7 @@ impl<'a> Judge<'a> {
             host.attributes.retain(|name, _| sees(name));
         }
         if !self.rights.reads_all(document) {
+            report.resources.iter_mut().for_each(|resource| resource.waits_for = None);
             report.fencings.clear();
             report.failures.clear();
             report.failed_operations.clear();

@@ -278,6 +278,13 @@ impl Node {
         refused.obstacles.iter().map(reason).collect::<Vec<_>>().join(", and ")
     }
 
+    /// The resources whose last order the ledger would refuse again, with the reasons.
+    pub(super) fn refused_resources(&self) -> impl Iterator<Item = (&str, String)> {
+        let refused = self.admission.refused.iter();
+        refused
+            .filter_map(|(id, order)| Some((id.as_str(), self.refusal_reason(&*self.would_refuse(order)?))))
+    }
+
     /// The status lines for orders that the ledger has refused and would refuse again.
     pub(super) fn refusal_lines(&self) -> Vec<String> {
         let line = |refused: Box<Refused>| {
@@ -323,7 +330,7 @@ impl Node {
         let has_failed =
             status.resources.get(&stop.resource).is_some_and(|one| history::told_failure(one).is_some());
         let is_healthy =
-            status.claims.may_run(&stop.resource) && !has_failed && self.drain_began_ms(stop.host).is_none();
+            status.claims.may_run(&stop.resource) && !has_failed && self.drain_age_ms(stop.host).is_none();
         let starts = |kind: &ActionKind| matches!(kind, ActionKind::Resource { resource, task, .. } if task == "start" && resource.id == stop.resource);
         let is_move =
             stop.task == "stop" && self.quorate() && plan.actions.iter().any(|action| starts(&action.kind));

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hafen_cib::Cib;
 use hafen_protocol::HostId;
 use hafen_protocol::message::{FenceReason, Message};
 use hafen_protocol::remote::STATUS_NOT_CONNECTED;
@@ -83,29 +82,6 @@ impl Node {
             failed.into_iter().filter(|stop| blocked.contains(stop.resource)).map(mark).collect();
         for message in marks {
             self.multicast(&message);
-        }
-    }
-
-    /// Sets `on-fail=block` for the stops of those resources.
-    pub(super) fn block_failing_stops(&self, cib: &mut Cib) {
-        for id in self.failing_everywhere() {
-            let Some(resource) = cib.resource(id) else { continue };
-            let timeout = format!("{}ms", resource.operation_timeout_ms("stop", 0));
-            let (primitive, operations) = (resource.element().node(), resource.element().child("operations"));
-            let stops = operations.into_iter().flat_map(|all| all.children_named("op"));
-            let stops: Vec<_> =
-                stops.filter(|op| op.attribute("name") == Some("stop")).map(|op| op.node()).collect();
-            let (operations, document) = (operations.map(|all| all.node()), cib.document_mut());
-            stops.iter().for_each(|stop| document.set_attribute(*stop, "on-fail", "block"));
-            if stops.is_empty() {
-                let operations =
-                    operations.unwrap_or_else(|| document.append_element(primitive, "operations"));
-                let stop = document.append_new(operations, "op").with("id", &format!("{id}-stop-blocks"));
-                stop.with("name", "stop")
-                    .with("interval", "0")
-                    .with("timeout", &timeout)
-                    .with("on-fail", "block");
-            }
         }
     }
 

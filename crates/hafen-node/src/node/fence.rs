@@ -203,7 +203,7 @@ impl Node {
 
     /// Which devices would fence a host, and who would run them.
     pub(super) fn choose_fencing(&self, uname: &str, action: &str) -> Result<Choice, String> {
-        let cib = self.planning_cib();
+        let cib = self.fencing_cib();
         let synchronised = self.membership.synchronised.iter();
         let members = synchronised.map(|&host| (host, self.replica.uname(host))).collect();
         let ring = self.membership.view.as_ref().map(|view| &view.hosts);
@@ -232,7 +232,7 @@ impl Node {
 
     /// The fence devices that this host can look at without harm.
     pub fn fence_checks(&self) -> Vec<DeviceCheck> {
-        let cib = self.live_cib();
+        let cib = self.fencing_cib();
         let facts = hafen_scheduler::fencing_facts(&cib, self.now.wall_ms / 1000);
         fence_devices::checks(&cib, &facts, &self.fence_targets(), &self.identity.uname)
     }

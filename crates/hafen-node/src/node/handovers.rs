@@ -7,6 +7,7 @@ use hafen_protocol::HostId;
 use hafen_protocol::client::FailedOperation;
 use hafen_protocol::handover::{BrokenMigration, Found, Step, is_kept_by};
 use hafen_protocol::message::{Execute, Message, OperationResult};
+use hafen_scheduler::corrections::{Correction, Effect};
 use hafen_scheduler::{ActionKind, Plan, schedule};
 
 use super::Node;
@@ -42,25 +43,6 @@ pub(super) fn planned_target<'p>(plan: &'p Plan, wanted: &str) -> Option<&'p str
         matches!(&action.kind, ActionKind::Resource { resource, task, .. } if task == "migrate_to" && resource.id == wanted)
     })?;
     leaves.attributes.iter().find(|(name, _)| *name == "CRM_meta_migrate_target").map(|(_, target)| target)
-}
-
-/// Sets a meta attribute of a resource to false, above whatever the configuration says.
-pub(super) fn switch_off(cib: &mut Cib, resource: &str, name: &str) {
-    force_meta(cib, resource, name, "false");
-}
-
-/// Sets a meta attribute of a resource, above whatever the configuration says.
-pub(super) fn force_meta(cib: &mut Cib, resource: &str, name: &str, value: &str) {
-    let Some(primitive) = cib.resource(resource).map(|resource| resource.element().node()) else { return };
-    let (document, id) = (cib.document_mut(), format!("{resource}-switched-off"));
-    let set = document.insert_element(primitive, 0, "meta_attributes");
-    document.set_attribute(set, "id", &id);
-    document.set_attribute(set, "score", "INFINITY");
-    document
-        .append_new(set, "nvpair")
-        .with("id", &format!("{id}-{name}"))
-        .with("name", name)
-        .with("value", value);
 }
 
 impl Node {
@@ -213,14 +195,22 @@ impl Node {
 
     /// How long a failed migration is not tried again, in milliseconds.
     fn retry_in_ms(&self, broken: &BrokenMigration) -> u64 {
+        let age_ms = self.migration_failure_age_ms(broken);
         // A drain tries once before it shuts the guest down.
-        if self
-            .drain_began_ms(broken.failure.order.host)
-            .is_some_and(|since_ms| broken.failure.ended_wall_ms < since_ms)
-        {
+        if self.drain_age_ms(broken.failure.order.host).is_some_and(|drain_ms| drain_ms <= age_ms) {
             return 0;
         }
-        retry_pause_ms(broken).saturating_sub(self.now.wall_ms.abs_diff(broken.failure.ended_wall_ms))
+        retry_pause_ms(broken).saturating_sub(age_ms)
+    }
+
+    /// The migrations that are not tried again yet.
+    pub(super) fn paused_migrations(&self) -> impl Iterator<Item = Correction> {
+        let paused = self.replica.broken_migrations().filter(|(_, broken)| self.retry_in_ms(broken) > 0);
+        paused.map(|(_, broken)| {
+            let (vm, target) = (&broken.failure.order.resource, target_name(broken));
+            let text = format!("waits for the next try of its failed migration to {target}");
+            Correction { host: Some(target.to_owned()), ..Correction::new(vm, Effect::Wait, text) }
+        })
     }
 
     /// Plans. Where the plan would repeat a migration that has just failed, the input is changed and planned again: the resource stays,
@@ -246,7 +236,7 @@ impl Node {
                 let is_allowed = order.meta.get("on_fail").is_some_and(|on_fail| on_fail == "restart");
                 let is_stuck = broken.next.is_none() || broken.trouble.is_some();
                 let restarts = (leaves || is_allowed) && is_stuck;
-                switch_off(cib, &order.resource, if restarts { "allow-migrate" } else { "is-managed" });
+                if restarts { Effect::NoMigration } else { Effect::Unmanaged }.apply(cib, &order.resource);
                 let seconds = broken.next.is_none().then(|| self.retry_in_ms(broken).div_ceil(1000));
                 retry_seconds = seconds.into_iter().chain(retry_seconds).min();
             }

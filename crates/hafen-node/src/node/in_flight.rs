@@ -70,7 +70,7 @@ impl Node {
         found
     }
 
-    fn operation_of(&self, order: &Execute) -> Operation {
+    pub(super) fn operation_of(&self, order: &Execute) -> Operation {
         let ends = history::migration_of(order).into_iter().flat_map(<[String; 2]>::from);
         Operation {
             key: order.transition_key.clone(),

@@ -1,10 +1,37 @@
 //! The whole CIB, as this member knows it, and what its properties say.
 
+use std::collections::BTreeMap;
+
 use hafen_cib::Cib;
+use hafen_protocol::message::HostStatus;
+use hafen_scheduler::corrections::{self, Correction, Effect};
 
 use super::Node;
 use crate::replica::{HostState, Replica};
 use crate::status_xml;
+
+/// Previews and explanations mention only operations that have run this long. Most others end before anybody has read that.
+const LONG_OPERATION_SECONDS: u64 = 5;
+
+/// Which operation histories a CIB has.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Histories {
+    All,
+    /// Those of resources that their host may be running. With 32 hosts, that is one in 32.
+    Claimed,
+}
+
+fn claimed_part(status: &HostStatus) -> HostStatus {
+    let claimed = status
+        .claims
+        .raised()
+        .filter_map(|name| Some((name.to_owned(), status.resources.get(name)?.clone())));
+    HostStatus {
+        resources: claimed.collect(),
+        attributes: status.attributes.clone(),
+        ..HostStatus::default()
+    }
+}
 
 impl Node {
     /// Whether hosts are fenced.
@@ -31,10 +58,10 @@ impl Node {
 
     /// The whole CIB: the configuration, and the status as this member knows it.
     pub fn live_cib(&self) -> Cib {
-        self.cib_of(&self.replica)
+        self.cib_of(&self.replica, Histories::All)
     }
 
-    fn cib_of(&self, replica: &Replica) -> Cib {
+    fn cib_of(&self, replica: &Replica, histories: Histories) -> Cib {
         let mut cib = self.replica.cib().clone();
         let root = cib.root().node();
         let quorate = if self.quorate() { "1" } else { "0" };
@@ -46,11 +73,14 @@ impl Node {
             // What no-quorum-policy=fence looks at: quorum was lost, it is not just awaited.
             cib.document_mut().set_attribute(root, "no-quorum-panic", "true");
         }
+        let reduced = replica.hosts.iter().filter(|_| histories == Histories::Claimed);
+        let reduced: BTreeMap<_, _> =
+            reduced.map(|(host, record)| (host, claimed_part(&record.status))).collect();
         let snapshots = replica.hosts.iter().map(|(&host, record)| status_xml::HostSnapshot {
             host,
             uname: &record.uname,
             host_state: &record.state,
-            status: &record.status,
+            status: reduced.get(&host).unwrap_or(&record.status),
         });
         status_xml::write(&mut cib, snapshots);
         status_xml::write_remotes(&mut cib, replica);
@@ -78,14 +108,73 @@ impl Node {
 
     /// The same with the status of another replica.
     pub(super) fn planning_cib_of(&self, replica: &Replica) -> Cib {
-        let mut cib = self.cib_of(replica);
+        let mut cib = self.with_known_hosts(self.cib_of(replica, Histories::All));
+        self.corrections().iter().for_each(|one| one.effect.apply(&mut cib, &one.resource));
+        cib
+    }
+
+    /// The input for choosing fence devices, which depends only on what runs.
+    pub(super) fn fencing_cib(&self) -> Cib {
+        self.with_known_hosts(self.cib_of(&self.replica, Histories::Claimed))
+    }
+
+    fn with_known_hosts(&self, mut cib: Cib) -> Cib {
         let known = |state: &HostState| !matches!(state, HostState::Unseen | HostState::Down { .. });
         let records = self.replica.hosts.iter().filter(|(_, record)| known(&record.state));
         let hosts = records.map(|(&host, record)| (host, record.uname.clone())).collect();
         crate::edits::ensure_nodes(&mut cib, &hosts);
         self.strangers().iter().for_each(|(id, _)| crate::edits::drop_node(&mut cib, id));
-        self.pause_connections(&mut cib);
-        self.block_failing_stops(&mut cib);
+        cib
+    }
+
+    /// The changes of the scheduler's input.
+    fn corrections(&self) -> Vec<Correction> {
+        let each = |effect, text: &'static str| move |id: &str| Correction::new(id, effect, text);
+        let paused = each(Effect::Stopped, "could not connect, and counts as stopped until its next try");
+        let blocked =
+            each(Effect::BlockStop, "has failed to stop on several hosts, so no more are fenced for it");
+        let overdue = each(Effect::NoMigration, "does not migrate, because drain-timeout has passed");
+        let failing =
+            each(Effect::NoInfluence, "has a retry-pause, so it is tried again even without a cleanup");
+        (self.paused_connections().map(paused))
+            .chain(self.failing_everywhere().into_iter().map(blocked))
+            .chain(self.overdue_in_drains().into_iter().map(overdue))
+            .chain(self.retries.failing().map(failing))
+            .collect()
+    }
+
+    /// The resources that await a probe where they may run, and those with a copy that the cluster did not start.
+    fn uncertain_resources(&self) -> Vec<Correction> {
+        let mut found = Vec::new();
+        for site in self.replica.places() {
+            let has_no_history =
+                |id: &&str| site.status.resources.get(*id).is_none_or(|one| one.operations.is_empty());
+            let unprobed = site.status.claims.raised().filter(has_no_history);
+            for id in
+                unprobed.filter(|id| self.replica.runs_once(id) && !site.status.arriving.contains_key(*id))
+            {
+                let text = format!("may be running on {}, and has yet to be probed there", site.name);
+                found.push(Correction::new(id, Effect::Uncertain, text));
+            }
+        }
+        for (host, report) in self.replica.copy_reports() {
+            let text = format!(
+                "has a copy on {} that the cluster did not start. See `hafen status`",
+                self.replica.uname(host)
+            );
+            found.extend(report.foreign.keys().map(|id| Correction::new(id, Effect::Uncertain, &text)));
+        }
+        found
+    }
+
+    /// The whole CIB for clients, with the corrections that their previews and explanations need.
+    pub(super) fn client_cib(&self) -> Cib {
+        let (mut cib, mut all) = (self.live_cib(), self.corrections());
+        let waits = self.waits(LONG_OPERATION_SECONDS).into_iter();
+        all.extend(waits.map(|(id, what)| Correction::new(id, Effect::Wait, format!("waits for {what}"))));
+        all.extend(self.paused_migrations());
+        all.extend(self.uncertain_resources());
+        corrections::write(&mut cib, &all);
         cib
     }
 }

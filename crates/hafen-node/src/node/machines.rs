@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use hafen_cib::Cib;
 use hafen_protocol::HostId;
 use hafen_protocol::handover::is_kept_by;
 use hafen_protocol::message::Execute;
@@ -10,7 +9,7 @@ use hafen_scheduler::{ActionKind, Plan, SHUTDOWN_ALL, score};
 use hafen_vm::{DEFINITION, virtual_machine, virtual_machines};
 
 use super::Node;
-use super::handovers::{planned_target, switch_off};
+use super::handovers::planned_target;
 use crate::driver::Pacing;
 use crate::replica::{HostRecord, HostState};
 use crate::{events, history};
@@ -57,34 +56,23 @@ impl Node {
         }
     }
 
-    /// When a host began to shut down, on the wall clock.
-    pub(super) fn drain_began_ms(&self, host: HostId) -> Option<u64> {
-        let since = self.replica.hosts.get(&host)?.status.attributes.get("shutdown")?;
-        Some(since.parse::<u64>().ok().filter(|since| *since > 0)?.saturating_mul(1000))
-    }
-
     /// How long a host that shuts down may still migrate.
     pub(super) fn drain_left_ms(&self, host: HostId) -> Option<u64> {
-        let since_ms = self.drain_began_ms(host)?;
+        let age_ms = self.drain_age_ms(host)?;
         Some(match self.replica.cib().property_duration_ms("drain-timeout") {
             0 => u64::MAX,
-            limit_ms => limit_ms.saturating_sub(self.now.wall_ms.saturating_sub(since_ms)),
+            limit_ms => limit_ms.saturating_sub(age_ms),
         })
     }
 
-    /// What is still on a host after `drain-timeout` is stopped and started instead.
-    pub(super) fn end_overdue_drains(&self, cib: &mut Cib) {
-        for (_, record) in self.replica.hosts.iter().filter(|(host, _)| self.drain_left_ms(**host) == Some(0))
-        {
-            let active = record.status.resources.iter().filter(|(_, one)| history::is_active(one));
-            for resource in active
-                .map(|(name, _)| name.as_str())
-                .chain(record.status.claims.raised())
-                .collect::<BTreeSet<_>>()
-            {
-                switch_off(cib, resource.split(':').next().unwrap_or(resource), "allow-migrate");
-            }
-        }
+    /// The resources that are still on a host after `drain-timeout`. They are stopped and started instead of migrated.
+    pub(super) fn overdue_in_drains(&self) -> BTreeSet<&str> {
+        let overdue = self.replica.hosts.iter().filter(|(host, _)| self.drain_left_ms(**host) == Some(0));
+        let instances = overdue.flat_map(|(_, HostRecord { status, .. })| {
+            let active = status.resources.iter().filter(|(_, one)| history::is_active(one));
+            active.map(|(name, _)| name.as_str()).chain(status.claims.raised())
+        });
+        instances.filter_map(|instance| instance.split(':').next()).collect()
     }
 
     /// Adds to an order what the scheduler does not know.

@@ -1,7 +1,6 @@
 //! The coordinator's part: when to plan, and what.
 
 use hafen_cib::Cib;
-use hafen_protocol::HostId;
 use hafen_protocol::handover;
 use hafen_protocol::message::{Change, Lineage, Message};
 use hafen_scheduler::Plan;
@@ -13,7 +12,6 @@ use crate::api::Output;
 use crate::driver::{Command, Driver, DriverSettings};
 use crate::events::{self, Transition};
 use crate::properties;
-use crate::replica::HostState;
 use crate::testing::Mistake;
 
 /// A plan that does the same as the one before is held back, at first this long, in milliseconds.
@@ -80,63 +78,6 @@ impl Node {
         }
     }
 
-    /// Whether this host has not seen quorum since it booted, has none now or was removed, and runs nothing.
-    pub(super) fn has_not_begun(&self) -> bool {
-        let may_not = !self.quorate() || self.local.is_removed();
-        let waits = !self.replica.seasoned && !self.local.was_seasoned() && may_not;
-        waits && self.runs_nothing()
-    }
-
-    /// The property `dc-deadtime` can lengthen the daemon's own setting.
-    fn startup_wait_ms(&self) -> u64 {
-        let cib = self.replica.cib();
-        let asked =
-            cib.configured_property("dc-deadtime").map_or(0, |_| cib.property_duration_ms("dc-deadtime"));
-        self.settings.startup_wait_ms.max(asked)
-    }
-
-    /// A cluster that starts waits for its hosts, so that it does not fence those that are a little late.
-    fn ready_to_plan(&mut self) -> bool {
-        if self.replica.seasoned {
-            return true;
-        }
-        if self.local.is_removed() {
-            // With others that were removed it may have the old majority, and would fence those who went on.
-            self.planner.ready_since = None;
-            return self.local.was_seasoned();
-        }
-        let without_quorum = self.replica.properties().ignores_quorum();
-        if !self.quorate() && !without_quorum {
-            // The wait begins with quorum. A daemon that was started again in a cluster that had planned obeys
-            // no-quorum-policy at once. So does one that has just booted and coordinates a member that runs something.
-            self.planner.ready_since = None;
-            let mut members = self.replica.hosts.values().filter(|record| record.state == HostState::Member);
-            return self.local.was_seasoned()
-                || members.any(|record| record.status.claims.may_run_something());
-        }
-        let since = *self.planner.ready_since.get_or_insert(self.now.monotonic_ms);
-        let is_here = |host: &HostId| {
-            let state = self.replica.hosts.get(host).map(|record| &record.state);
-            matches!(state, Some(HostState::Member | HostState::Down { .. }))
-        };
-        let all_here = self.replica.configured.keys().all(is_here);
-        let waited = self.now.monotonic_ms >= since.saturating_add(self.startup_wait_ms());
-        if (all_here || waited && !self.awaits_unheard()) && !self.planner.started_said {
-            self.planner.started_said = self.multicast(&Message::Started);
-            self.log(events::started(all_here));
-        }
-        false
-    }
-
-    /// Whether a host is in the ring whose daemon has told nobody here what it runs. That may be anything: it has to speak, or to
-    /// be fenced, before something starts elsewhere.
-    fn awaits_unheard(&self) -> bool {
-        self.replica.hosts.iter().any(|(host, record)| {
-            let is_foreign = self.membership.foreign.contains_key(host);
-            record.state == HostState::DaemonLost && record.boot_id.is_empty() && !is_foreign
-        })
-    }
-
     /// Without quorum no VM is handed over, and nothing begins on a host that has not seen quorum
     /// since its daemon started: those who have quorum may know it as proven off, and start elsewhere what runs there.
     pub(super) fn forbidden_without_quorum(&self, command: &Command) -> Option<String> {
@@ -193,7 +134,6 @@ impl Node {
     /// Decides what to do, with all that the node adds to the scheduler's rules. Returns the scheduler's input, too.
     fn make_plan(&mut self, operations: &[Operation]) -> (Cib, Plan) {
         let mut cib = if operations.is_empty() { self.planning_cib() } else { self.planning_cib_in_flight() };
-        self.end_overdue_drains(&mut cib);
         self.free_stops(&mut cib);
         self.stop_if_suicide_fails(&mut cib);
         let mut plan = self.plan_around_failed_migrations(&mut cib, self.now.epoch_seconds());

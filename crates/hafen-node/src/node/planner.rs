@@ -7,7 +7,7 @@ use hafen_protocol::{HostId, MemberId};
 
 use super::fence::{Attempts, OperatorFencing};
 use super::log::Cause;
-use crate::driver::{Driver, Matched, Outcome, WaitingFor};
+use crate::driver::{Driver, Matched, Outcome};
 
 /// Updates of attributes are gathered for so long, in milliseconds, before they are planned for: a plan for each would
 /// keep a large cluster busy with nothing else.
@@ -30,6 +30,8 @@ pub(super) struct Planner {
     pub(super) overlap_at: Option<u64>,
     /// The hosts that are about to leave with resources and disarm their watchdogs.
     pub(super) disarming: BTreeSet<HostId>,
+    /// The remote nodes that have had a session in this view.
+    pub(super) connected_in_view: BTreeSet<String>,
     /// The machines that earlier plans have started, and until when they count as booting.
     pub(super) booting: BTreeMap<String, u64>,
     /// Why a new plan is needed.
@@ -199,23 +201,6 @@ impl Planner {
     /// A step of the plan that is not an operation ended.
     pub(super) fn step_ended(&mut self, transition_key: &str, outcome: Outcome) -> bool {
         self.drivers().any(|driver| driver.completed(transition_key, outcome.clone()) == Matched::AsPlanned)
-    }
-
-    /// What keeps the cluster from being settled.
-    pub(super) fn waiting_for(&self) -> String {
-        match (&self.driver, &self.cause) {
-            (Some(driver), _) => {
-                let first = driver
-                    .explain_waiting()
-                    .into_iter()
-                    .min_by_key(|step| !matches!(step.reason, WaitingFor::Answer { .. }));
-                let step =
-                    first.map_or_else(|| "its last steps".to_string(), |waiting| waiting.operation_key);
-                format!("transition {}: {step}", driver.transition())
-            }
-            (None, Some(cause)) => format!("the next plan ({})", cause.text),
-            (None, None) => "the coordinator's plan".to_string(),
-        }
     }
 
     /// Problems of the configuration that the last plan met.

@@ -93,7 +93,7 @@ fn of_driver(driver: &Driver) -> TransitionReport {
 }
 
 /// What a step does.
-fn words(action: &Action) -> String {
+pub(super) fn words(action: &Action) -> String {
     let host = action.node.as_ref().map_or("", |node| node.uname.as_str());
     match &action.kind {
         ActionKind::Resource { resource, task, interval_ms, .. } => {

@@ -7,6 +7,7 @@ use hafen_scheduler::{Action, ActionKind, Plan};
 
 use super::Node;
 use crate::driver::probe_of;
+use crate::history;
 use crate::replica::Standing;
 
 /// What was forgotten and not found again yet.
@@ -15,13 +16,25 @@ pub(super) type Refreshing = BTreeSet<(HostId, String)>;
 impl Node {
     /// Keeps only the probes of a plan that was made while something is looked for anew: to the plan it does not run, and everything that
     /// depends on it would be stopped and started for that. Where a host must be fenced, or there is no quorum, nothing waits.
-    pub(super) fn look_first(&self, plan: &mut Plan) {
+    pub(super) fn look_first(&mut self, plan: &mut Plan) {
         let seeks = plan.actions.iter().filter_map(probe_of).any(|(host, resource)| {
             self.planner.refreshing.iter().any(|(on, name)| (*on, name.as_str()) == (host, resource))
         });
         let fences = plan.actions.iter().any(|action| matches!(action.kind, ActionKind::Fence { .. }));
         if !seeks || fences || !self.quorate() {
             return;
+        }
+        let is_down = |id: &str| {
+            let mut histories = self.replica.places().filter_map(|site| site.status.resources.get(id));
+            !self.planner.refreshing.iter().any(|(_, name)| name == id) && !histories.any(history::is_healthy)
+        };
+        let recovers = |action: &Action| match &action.kind {
+            ActionKind::Resource { resource, task, .. } => task == "start" && is_down(&resource.id),
+            _ => false,
+        };
+        if plan.actions.iter().any(recovers) {
+            // The next plan is then made around the probes, if they are slow.
+            self.planner.cause = Some("a resource is down during a refresh".into());
         }
         let can_be_asked = |action: &Action| {
             let remote = action.node.as_ref().filter(|_| action.router.is_some());

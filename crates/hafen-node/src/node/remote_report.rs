@@ -60,26 +60,33 @@ impl Node {
         })
     }
 
-    /// Remote nodes that are lost and cannot be fenced.
-    pub(super) fn unfenced_remotes(&self, advice_list: &mut AdviceList) -> Vec<ProtectionGap> {
+    /// The remote nodes that do not answer, and may run something.
+    pub(super) fn lost_remotes(&self) -> Vec<&str> {
         let is_lost = |name: &&str| match self.replica.standing(name) {
             _ if self.replica.machine_of(name).is_some() => false,
             Standing::Empty(..) => false,
             Standing::Connected(..) | Standing::Doubted(_) => self.replica.connection_has_failed(name),
         };
+        self.replica.managed_remotes().into_iter().filter(is_lost).collect()
+    }
+
+    /// Remote nodes that are lost and cannot be fenced.
+    pub(super) fn unfenced_remotes(&self, advice_list: &mut AdviceList) -> Vec<ProtectionGap> {
         let gap = |name: &str| {
             let trouble = self.fencing_trouble(HostId::of_remote(name))?;
+            let blocked =
+                self.complete_claims_of_remote(name).map_or("no resource", |_| "nothing that it may run");
             let way_out = advice_list.add(Advice::ConfirmOff { host: name.to_owned() });
             Some(ProtectionGap {
                 extent: GapExtent::Off,
                 what: format!(
-                    "the remote node {name} is lost, and {trouble}. Until it answers or is known to be off, no resource is started"
+                    "the remote node {name} is lost, and {trouble}. Until it answers or is known to be off, {blocked} is started"
                 ),
                 fix: format!("Mend its network or its fence device. {way_out}"),
                 host: Some(name.to_owned()),
             })
         };
-        self.replica.managed_remotes().into_iter().filter(is_lost).filter_map(gap).collect()
+        self.lost_remotes().into_iter().filter_map(gap).collect()
     }
 
     /// Members whose release does not know what runs on remote nodes.

@@ -2,14 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hafen_cib::Cib;
 use hafen_protocol::HostId;
 use hafen_protocol::message::{Execute, OperationResult};
 use hafen_protocol::remote::{BUNDLE_NODE, LEAVES_EMPTY, Link, PATIENCE, PORT_DEFAULT, STATUS_NOT_CONNECTED};
 use hafen_scheduler::{Action, ActionKind, FenceAction, Plan};
 
 use super::Node;
-use super::handovers::force_meta;
 use super::replicated::InOrder;
 use crate::driver::probe_of;
 use crate::history;
@@ -69,12 +67,10 @@ impl Node {
         pause_ms.checked_sub(self.now.wall_ms.abs_diff(since_ms)).filter(|left_ms| *left_ms > 0)
     }
 
-    /// Keeps connections stopped that have just failed. Else each host would try in turn, and all other work would wait for that.
-    pub(super) fn pause_connections(&self, cib: &mut Cib) {
-        let names = self.replica.properties().remotes.keys();
-        for name in names.filter(|name| self.reconnect_in_ms(name).is_some()) {
-            force_meta(cib, name, "target-role", "Stopped");
-        }
+    /// The connections that have just failed, and stay stopped. Otherwise each host would try in turn, and all other work would wait.
+    pub(super) fn paused_connections(&self) -> impl Iterator<Item = &str> {
+        let names = self.replica.properties().remotes.keys().map(String::as_str);
+        names.filter(|name| self.reconnect_in_ms(name).is_some())
     }
 
     /// A node that may run anything is asked, or switched off, in a plan of its own: to this plan nothing runs there. And no connection is
@@ -103,8 +99,21 @@ impl Node {
             plan.actions.iter_mut().for_each(|action| action.inputs.retain(|input| !never(input)));
         }
         self.stop_silent_guests_at_once(plan);
+        // A connection that waits for a failing fencing ends no doubt.
+        let is_stuck = |name: &str| {
+            fencings.iter().any(|(fenced, _)| fenced == name)
+                && self.complete_claims_of_remote(name).is_some()
+                && self.fencing_trouble(HostId::of_remote(name)).is_some()
+        };
+        let helps = |action: &Action| {
+            let mut names = operation(action)
+                .map(|(name, _)| name)
+                .into_iter()
+                .chain(action.node.iter().map(|node| node.uname.as_str()));
+            self.ends_doubt(action) && !names.any(is_stuck)
+        };
         // Without quorum nothing starts, and the stops must not wait.
-        if !self.may_hand_over() || !plan.actions.iter().any(|action| self.ends_doubt(action)) {
+        if !self.may_hand_over() || !plan.actions.iter().any(helps) {
             return;
         }
         let is_first = |action: &&Action| {
@@ -245,6 +254,7 @@ impl Node {
     ) {
         let order = &result.order;
         if order.is_of_connection() {
+            self.note_connected(&order.resource);
             self.replica.change(in_order).connection_ended(host, result);
             if self.makes(Mistake::TrustClosedConnections)
                 && order.task == "stop"
@@ -254,6 +264,7 @@ impl Node {
             }
             self.local.mark_dirty();
         } else if let Some(name) = order.place.as_ref().filter(|_| result.op_status == STATUS_NOT_CONNECTED) {
+            self.note_connected(name);
             // The connection has failed with it: the node is fenced, or its machine restarted.
             if let Some(record) = self.replica.change(in_order).hosts.get_mut(&host) {
                 history::record_asserted_failure(

@@ -102,11 +102,7 @@ impl Node {
             Phase::Synchronised => match (self.replica.fencings.values().next(), self.lost_host()) {
                 (Some(start), _) => format!("fencing of {}", start.target_uname),
                 (None, Some(name)) => format!("{name} to be fenced, or known to be off"),
-                (None, None) => match self.earlier_operations().first() {
-                    Some(first) if self.planner.driver.is_none() => format!("the {}", first.describe()),
-                    _ if self.is_coordinator() => self.planner.waiting_for(),
-                    _ => "the coordinator's plan".to_owned(),
-                },
+                (None, None) => self.plan_wait(),
             },
         };
         Some(text)
@@ -204,14 +200,20 @@ impl Node {
     fn resource_reports(&self) -> Vec<ResourceReport> {
         let Some(resources) = self.replica.cib().resources() else { return Vec::new() };
         let primitives = resources.descendants().filter(|element| element.name() == "primitive");
-        let unseen = self.unseen_hosts();
+        let (unseen, waits) = (self.unseen_hosts(), self.waits(0));
         let configured = primitives.map(|primitive| {
             let agent = hafen_vm::agent_name(self.replica.cib(), primitive);
             let report = self.resource_report(primitive.id().unwrap_or_default(), agent, &unseen);
             let used = self.usage_of_machine(primitive, &report.hosts);
             let (cpu_percent, memory_mib) =
                 (used.map(|used| used.cpu_percent), used.map(|used| used.memory_mib));
-            ResourceReport { cpu_percent, memory_mib, ..report }
+            let is_wanted = || {
+                let role = self.replica.cib().resource(&report.id).and_then(|one| one.meta("target-role"));
+                !role.is_some_and(|role| role.eq_ignore_ascii_case("Stopped"))
+            };
+            let is_idle = matches!(report.state.as_str(), "stopped" | "failed" | UNKNOWN);
+            let waits_for = waits.get(report.id.as_str()).filter(|_| is_idle && is_wanted()).cloned();
+            ResourceReport { cpu_percent, memory_mib, waits_for, ..report }
         });
         let implied = self.replica.properties().replicas.iter().flat_map(|replica| {
             let address = replica.address.iter().map(|address| (address, "IPaddr2"));

@@ -79,7 +79,7 @@ impl Node {
                 self.reply(request, Reply::Status(Box::new(report)));
             }
             Request::Cib { status } => {
-                let xml = if status { self.live_cib().to_xml() } else { self.replica.cib().to_xml() };
+                let xml = if status { self.client_cib().to_xml() } else { self.replica.cib().to_xml() };
                 self.reply(request, Reply::Xml { xml });
             }
             Request::Change { edits, without_quorum, origin, written } => {

@@ -178,7 +178,7 @@ impl Node {
                 true
             }
             Command::ClearFailcount { host, resource, transition_key } => {
-                self.clear_fail_count(host, &resource, transition_key)
+                self.clear_fail_count(host, &resource, Some(transition_key))
             }
             Command::Forget { host, resource, operation, transition_key } => {
                 let transition_key = Some(transition_key);
@@ -225,7 +225,12 @@ impl Node {
         }
     }
 
-    fn clear_fail_count(&mut self, host: HostId, resource: &str, transition_key: String) -> bool {
+    pub(super) fn clear_fail_count(
+        &mut self,
+        host: HostId,
+        resource: &str,
+        transition_key: Option<String>,
+    ) -> bool {
         let Some(record) = self.replica.place(host) else { return true };
         let prefixes = [format!("fail-count-{resource}#"), format!("last-failure-{resource}#")];
         let its = |name: &&String| prefixes.iter().any(|prefix| name.starts_with(prefix.as_str()));
@@ -237,6 +242,6 @@ impl Node {
             failure.map(|failure| format!("fail-count-{resource}#{}_{}", failure.task, failure.interval_ms)),
         );
         let values: BTreeMap<String, Option<String>> = names.into_iter().map(|name| (name, None)).collect();
-        self.multicast(&Message::Attributes { host, values, transition_key: Some(transition_key) })
+        self.multicast(&Message::Attributes { host, values, transition_key })
     }
 }

@@ -2,23 +2,77 @@
 //!
 //! A lost host could have started something new only as part of a majority. So its claims are complete if more than half of the hosts
 //! are here, and their daemons have had quorum in no ring since the one that they shared with it.
+//!
+//! A remote node acts only on a host's call. Its claims are complete if it was connected in the current view of such a majority.
 
 use std::collections::BTreeSet;
 
 use hafen_cib::Cib;
-use hafen_ownership::{Claim, Role};
+use hafen_ownership::{Claim, Claims, Role};
 use hafen_protocol::HostId;
 use hafen_scheduler::{ActionKind, FenceAction, Plan};
 
 use super::Node;
 use crate::dependencies::Dependencies;
-use crate::replica::{HostRecord, HostState};
+use crate::replica::{HostRecord, HostState, Standing};
+
+/// The resources that a host or remote node blocks until it is fenced.
+pub(super) struct Reach<'a> {
+    claims: &'a Claims,
+    /// The units that it may run, and their dependents.
+    units: BTreeSet<&'a str>,
+}
+
+impl Reach<'_> {
+    pub(super) fn includes(&self, resource: &str, dependencies: &Dependencies<'_>) -> bool {
+        self.claims.claim(resource, Role::Started) != Claim::Clear
+            || self.units.contains(dependencies.unit(resource))
+    }
+}
 
 impl Node {
-    /// Whether there are lost hosts, and none of them can have started anything that this member does not know of.
-    pub(super) fn lost_hosts_are_known(&self) -> bool {
+    /// The resources that a host or remote node blocks. `None` means all.
+    pub(super) fn reach_of<'a>(&'a self, site: HostId, dependencies: &Dependencies<'a>) -> Option<Reach<'a>> {
+        let claims = match self.replica.hosts.get(&site) {
+            Some(record) if record.state == HostState::Member => {
+                self.all_have_ledger().then_some(&record.status.claims)
+            }
+            Some(record) => self.lost_hosts_are_known().then_some(&record.status.claims),
+            None => self.complete_claims_of_remote(self.replica.remote_name(site)?),
+        }?;
+        let own: BTreeSet<&str> = claims.raised().map(|name| dependencies.unit(name)).collect();
+        let units =
+            own.iter().flat_map(|unit| dependencies.dependents(unit)).chain(own.iter().copied()).collect();
+        Some(Reach { claims, units })
+    }
+
+    /// Records that a remote node has a session in the current view.
+    pub(super) fn note_connected(&mut self, name: &str) {
+        if matches!(self.replica.standing(name), Standing::Connected(_, record, _) if record.state == HostState::Member)
+        {
+            self.planner.connected_in_view.insert(name.to_owned());
+        }
+    }
+
+    pub(super) fn complete_claims_of_remote(&self, name: &str) -> Option<&Claims> {
+        let (Standing::Connected(_, _, last) | Standing::Doubted(Some(last))) = self.replica.standing(name)
+        else {
+            return None;
+        };
+        let is_complete = self.planner.connected_in_view.contains(name)
+            && self.majority_is_here()
+            && self.minority_starts_nothing();
+        is_complete.then_some(&last.status.claims)
+    }
+
+    fn minority_starts_nothing(&self) -> bool {
         let properties = self.replica.properties();
         let stops = matches!(properties.no_quorum_policy.as_deref(), Some("stop" | "freeze"));
+        stops && properties.fencing_enabled && self.quorate() && self.all_have_ledger()
+    }
+
+    /// Whether there are lost hosts, and none of them can have started anything that this member does not know of.
+    pub(super) fn lost_hosts_are_known(&self) -> bool {
         let is_witnessed = |record: &HostRecord| {
             let hellos = self.membership.hellos.iter();
             let witnesses = hellos.filter(|(member, hello)| {
@@ -28,10 +82,7 @@ impl Node {
         };
         let mut lost = self.replica.lost_hosts().peekable();
         lost.peek().is_some()
-            && stops
-            && properties.fencing_enabled
-            && self.quorate()
-            && self.all_have_ledger()
+            && self.minority_starts_nothing()
             && lost.all(|record| record.has_complete_claims() && is_witnessed(record))
     }
 
@@ -45,27 +96,16 @@ impl Node {
     ) -> BTreeSet<u32> {
         let stuck = plan.actions.iter().filter_map(|action| {
             let ActionKind::Fence { target, action: kind } = &action.kind else { return None };
-            let host = self.replica.host_by_name(&target.uname).filter(|_| *kind != FenceAction::On)?;
+            let host = self.replica.node_by_name(&target.uname).filter(|_| *kind != FenceAction::On)?;
             let is_stuck = || waiting.contains(&action.id) || self.fencing_trouble(host).is_some();
             (self.quorate() && is_stuck()).then_some((action.id, host))
         });
         let stuck: Vec<(u32, HostId)> = stuck.collect();
         for (fencing, host) in &stuck {
-            let is_known = |record: &&HostRecord| match record.state {
-                HostState::Member => self.all_have_ledger(),
-                _ => self.lost_hosts_are_known(),
-            };
-            let Some(HostRecord { status, .. }) = self.replica.hosts.get(host).filter(is_known) else {
-                continue;
-            };
-            let own: BTreeSet<&str> = status.claims.raised().map(|name| dependencies.unit(name)).collect();
-            let mut blocked: BTreeSet<&str> =
-                own.iter().flat_map(|unit| dependencies.dependents(unit)).collect();
-            blocked.extend(own);
+            let Some(reach) = self.reach_of(*host, dependencies) else { continue };
             for action in &mut plan.actions {
                 if let ActionKind::Resource { resource, .. } = &action.kind
-                    && status.claims.claim(&resource.id, Role::Started) == Claim::Clear
-                    && !blocked.contains(dependencies.unit(&resource.id))
+                    && !reach.includes(&resource.id, dependencies)
                 {
                     action.inputs.retain(|input| input != fencing);
                 }

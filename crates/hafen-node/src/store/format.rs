@@ -1,7 +1,7 @@
 //! How snapshots and records of the log look as bytes. Every piece carries a checksum; a log's checksums are chained,
 //! so that a record of another generation or of an earlier life of the file never counts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_protocol::HostId;
 use hafen_protocol::message::{Alarm, HostChange, Lineage};
@@ -33,6 +33,9 @@ pub(super) struct Snapshot {
     /// The fencings on record, the oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) fencings: Vec<FenceEntry>,
+    /// The other hosts that were shut down cleanly.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) clean_hosts: BTreeSet<HostId>,
     pub(super) digest: String,
     pub(super) xml: String,
 }

@@ -1,6 +1,6 @@
 //! What a restarted daemon makes of the files that it finds.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_protocol::HostId;
 use hafen_protocol::message::{Alarm, Lineage};
@@ -25,6 +25,8 @@ pub struct Recovered<S> {
     pub alarms: Vec<Alarm>,
     /// The fencings on record, the oldest first.
     pub fencings: Vec<FenceEntry>,
+    /// The other hosts that were shut down cleanly.
+    pub clean_hosts: BTreeSet<HostId>,
     /// Something that was written is unreadable although it may have been reported durable: this host may have
     /// forgotten what it had acknowledged.
     pub damaged: bool,
@@ -101,6 +103,7 @@ pub(super) fn read<S: StoredState>(
                     hosts: snapshot.hosts,
                     alarms: snapshot.alarms,
                     fencings: snapshot.fencings,
+                    clean_hosts: snapshot.clean_hosts,
                     damaged,
                     notes,
                 };
@@ -123,6 +126,7 @@ pub(super) fn read<S: StoredState>(
         hosts: None,
         alarms: Vec::new(),
         fencings: Vec::new(),
+        clean_hosts: BTreeSet::new(),
         damaged,
         notes,
     };

@@ -127,8 +127,7 @@ fn a_stopped_connection_empties_its_node_which_is_not_fenced_when_a_host_dies() 
     assert_eq!(state(&mut world, survivor), "offline");
 }
 
-#[test]
-fn nothing_starts_that_may_run_in_a_guest_that_cannot_be_asked() {
+fn restarted_with_unmanaged_guest() -> World {
     let mut world = with(GUEST);
     set_meta(&mut world, "machine", "is-managed", "false");
     let holder = running_on(&world, "machine")[0];
@@ -137,11 +136,37 @@ fn nothing_starts_that_may_run_in_a_guest_that_cannot_be_asked() {
     (1..=3).for_each(|host| world.boot(HostId(host)));
     // Somebody has started the machine by hand, and vm1 in it.
     world.appears(holder, "machine");
+    world
+}
+
+#[test]
+fn nothing_starts_that_may_run_in_a_guest_that_cannot_be_asked() {
+    let mut world = restarted_with_unmanaged_guest();
+    (1..=3).for_each(|host| world.agents.fail(host, "far", "start", 1));
     world.pass(120_000);
     assert_eq!((state(&mut world, 1), running_on(&world, "vm1")), ("unclean".to_owned(), vec![]));
-    set_meta(&mut world, "machine", "is-managed", "true");
+    assert!(!touched(&world, "vm1") && !touched(&world, "machine"), "{:?}", world.ran);
+}
+
+#[test]
+fn an_unmanaged_guest_is_probed_and_holds_nothing_up() {
+    let mut world = restarted_with_unmanaged_guest();
     world.until("all is known", |world| settled(world, 1) && running_on(world, "vm2").len() == 1);
-    assert!(!touched(&world, "vm1"), "{:?}", world.ran);
+    set_meta(&mut world, "machine", "is-managed", "true");
+    assert!(!touched(&world, "vm1") && !touched(&world, "machine"), "{:?}", world.ran);
+}
+
+#[test]
+fn a_remote_node_that_cannot_be_fenced_blocks_only_what_it_may_run() {
+    for (policy, starts) in [("stop", 1), ("ignore", 0)] {
+        let mut world = with(REMOTE);
+        world.ask(1, property("no-quorum-policy", policy));
+        set_meta(&mut world, "vm2", "target-role", "Stopped");
+        lose_node(&mut world);
+        set_meta(&mut world, "vm2", "target-role", "Started");
+        let copies = ["vm1", "vm2"].map(|vm| running_on(&world, vm).len());
+        assert_eq!(copies, [0, starts], "{}", world.story());
+    }
 }
 
 #[test]

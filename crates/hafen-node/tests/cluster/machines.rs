@@ -125,3 +125,14 @@ fn all_hosts_shut_down_in_reverse_order_and_all_starts_again_at_power_on() {
     (1..=3).for_each(|host| world.boot(HostId(host)));
     world.until("all run", all_run);
 }
+
+#[test]
+fn a_step_of_the_clock_does_not_end_a_drain() {
+    let mut world = running(&[("migration-limit", "1")]);
+    world.agents.takes_ms = Some(3_000);
+    world.ask(1, Request::Shutdown);
+    world.pass(1_000);
+    world.epoch_ms += 3_600_000;
+    world.until("host1 has left", |world| !world.exits.is_empty());
+    assert_eq!(done(&world, "migrate_to").len(), 3, "{}", world.story());
+}

@@ -23,9 +23,12 @@ mod progress;
 mod recovery;
 mod refresh;
 mod remote;
+mod retries;
 mod scale;
+mod startup;
 mod together;
 mod unfenceable;
+mod waiting;
 mod world;
 
 use hafen_node::membership::Phase;

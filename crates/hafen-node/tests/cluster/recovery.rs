@@ -9,7 +9,7 @@ use crate::{property, running_on, settled};
 const SLOW_MS: u64 = 300_000;
 
 /// `a`, `b` and `c` prefer host1, host2 and host3. `a` migrates live.
-fn configuration(constraints: &str) -> String {
+pub(crate) fn configuration(constraints: &str) -> String {
     let vm = |id: &str| {
         format!(
             r#"<primitive id="{id}" class="ocf" provider="test" type="vm"><meta_attributes id="{id}-meta">
@@ -33,7 +33,7 @@ fn configuration(constraints: &str) -> String {
     )
 }
 
-fn started(cib: &str) -> World {
+pub(crate) fn started(cib: &str) -> World {
     let mut world = World::new(3, cib);
     world.until("all run", |world| {
         settled(world, 1) && ["a", "b", "c"].iter().all(|vm| running_on(world, vm).len() == 1)
@@ -42,35 +42,35 @@ fn started(cib: &str) -> World {
     world
 }
 
-fn cluster(constraints: &str) -> World {
+pub(crate) fn cluster(constraints: &str) -> World {
     started(&configuration(constraints))
 }
 
-fn change(world: &mut World, edit: Edit) {
+pub(crate) fn change(world: &mut World, edit: Edit) {
     let (edits, origin) = (vec![edit], "a test".to_owned());
     world.ask(1, Request::Change { edits, without_quorum: false, origin, written: None });
 }
 
-fn move_to(world: &mut World, vm: &str, host: u32) {
+pub(crate) fn move_to(world: &mut World, vm: &str, host: u32) {
     let xml = format!(r#"<rsc_location id="{vm}-at" rsc="{vm}" node="host{host}" score="INFINITY"/>"#);
     change(world, Edit::Put { section: "constraints".to_owned(), xml });
 }
 
-fn set_role(world: &mut World, vm: &str, role: &str) {
+pub(crate) fn set_role(world: &mut World, vm: &str, role: &str) {
     let (resource, name, value) = (vm.to_owned(), "target-role".to_owned(), Some(role.to_owned()));
     change(world, Edit::ResourceMeta { resource, name, value });
 }
 
-fn count(world: &World, task: &str, vm: &str) -> usize {
+pub(crate) fn count(world: &World, task: &str, vm: &str) -> usize {
     world.ran.iter().filter(|(_, ran, resource)| ran == task && resource == vm).count()
 }
 
-fn fencings(world: &World) -> usize {
+pub(crate) fn fencings(world: &World) -> usize {
     world.events.iter().filter(|event| event.kind == "fence-start" && event.host == "host1").count()
 }
 
 /// Begins a stop of `b` that takes minutes.
-fn stop_slowly(world: &mut World) {
+pub(crate) fn stop_slowly(world: &mut World) {
     world.agents.slow.insert(("b".to_owned(), "stop".to_owned()), SLOW_MS);
     set_role(world, "b", "Stopped");
     world.until("the stop begins", |world| count(world, "stop", "b") == 1);
@@ -168,7 +168,7 @@ fn an_operation_that_follows_a_long_migration_has_its_own_deadline() {
 }
 
 /// host3 is lost with `c`, and its fencing fails.
-fn with_unfenceable_host(mut world: World) -> World {
+pub(crate) fn with_unfenceable_host(mut world: World) -> World {
     world.fencing_fails = true;
     world.power_off(HostId(3));
     world.pass(40_000);
@@ -349,4 +349,18 @@ fn a_daemons_restart_stops_nothing_that_depends_on_a_clone_or_its_promoted_insta
         world.pass(5_000);
     }
     assert!(world.ran.iter().all(|(_, task, _)| task == "monitor"), "{}", world.story());
+}
+
+#[test]
+fn a_restart_does_not_wait_for_the_slow_probe_of_another_resource() {
+    let mut world = cluster("");
+    world.agents.slow.insert(("b".to_owned(), "monitor".to_owned()), 15_000);
+    world.agents.slow.insert(("c".to_owned(), "stop".to_owned()), 500);
+    world.monitor_finds(3, "c_monitor_10000", 7);
+    world.until("the stop begins", |world| count(world, "stop", "c") == 1);
+    world.ask(1, Request::Cleanup { resource: "b".to_owned(), host: None, failures: None });
+    world.pass(3_000);
+    assert_eq!(running_on(&world, "c"), [3], "{}", world.story());
+    world.pass(60_000);
+    assert_eq!((count(&world, "stop", "b"), count(&world, "start", "b")), (0, 0), "{}", world.story());
 }

@@ -73,3 +73,33 @@ pub(crate) fn starts_and_loses_a_host(hosts: u32, remotes: usize) {
 fn a_lost_host_hands_several_connections_on() {
     starts_and_loses_a_host(3, 9);
 }
+
+/// Part of `./dev bench recovery`.
+#[test]
+fn full_figures_of_a_decision_for_a_thousand_vms() {
+    let vm = r#"<primitive id="bigN" class="ocf" provider="hafen" type="libvirt"><instance_attributes id="bigN-i">
+        <nvpair id="bigN-n" name="name" value="bigN"/></instance_attributes><meta_attributes id="bigN-m">
+        <nvpair id="bigN-s" name="resource-stickiness" value="1"/></meta_attributes>
+        <operations><op id="bigN-o" name="monitor" interval="10s"/></operations></primitive>"#;
+    let vms: String = (0..1_000).map(|number| vm.replace('N', &number.to_string())).collect();
+    let mut world = World::new(32, &configuration(32, 0).replace("</resources>", &(vms + "</resources>")));
+    world.prefill(1_000);
+    settles(&mut world, 1, "32 daemons start, with 1,000 VMs", 0);
+    let mut turns: Vec<Duration> = (0..9)
+        .map(|number| {
+            let vm = format!("big{number}");
+            world.monitor_finds(running_on(&world, &vm)[0], &format!("{vm}_monitor_10000"), 7);
+            world.until("it runs again", |world| settled(world, 1) && running_on(world, &vm).len() == 1);
+            std::mem::take(&mut world.longest_turn)
+        })
+        .collect();
+    turns.sort();
+    println!(
+        "the decision after a VM's crash: median {:.0?}, {:.0?} to {:.0?}",
+        turns[4], turns[0], turns[8]
+    );
+    world.power_off(HostId(32));
+    world.pass(10_000);
+    settles(&mut world, 1, "a host is lost", 0);
+    assert_eq!(running_on(&world, "big31").len(), 1);
+}

@@ -2,6 +2,7 @@
 
 mod agents;
 mod faults;
+mod prefilled;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -44,6 +45,8 @@ struct Host {
 /// The cluster.
 pub(crate) struct World {
     pub(crate) now_ms: u64,
+    /// The wall clock when `now_ms` was 0.
+    pub(crate) epoch_ms: u64,
     pub(crate) events: Vec<Event>,
     pub(crate) replies: BTreeMap<u64, Reply>,
     /// Agents that were run: host, task, resource.
@@ -89,6 +92,7 @@ impl World {
         change(&mut settings);
         let mut world = World {
             now_ms: 1_000,
+            epoch_ms: 1_700_000_000_000,
             events: Vec::new(),
             replies: BTreeMap::new(),
             ran: Vec::new(),
@@ -153,7 +157,7 @@ impl World {
     }
 
     pub(crate) fn now(&self) -> Now {
-        Now { monotonic_ms: self.now_ms, wall_ms: 1_700_000_000_000 + self.now_ms }
+        Now { monotonic_ms: self.now_ms, wall_ms: self.epoch_ms + self.now_ms }
     }
 
     pub(crate) fn node(&self, host: u32) -> &Node {
@@ -398,7 +402,7 @@ impl World {
             let Some(node) = state.node.as_mut() else { return };
             let Some(output) = node.poll_output() else {
                 let Some(input) = answers.pop_front() else { return };
-                let now = Now { monotonic_ms: self.now_ms, wall_ms: 1_700_000_000_000 + self.now_ms };
+                let now = Now { monotonic_ms: self.now_ms, wall_ms: self.epoch_ms + self.now_ms };
                 node.handle(now, input);
                 continue;
             };

@@ -116,7 +116,9 @@ impl Prepared {
     /// Adds a resource for a guest.
     pub(super) fn add(&mut self, guest: &Guest, meta: &[(&str, &str)]) {
         let id = guest.id();
-        let primitive = guest.add_to(&mut self.work, meta);
+        let mut all: Vec<(&str, &str)> = hafen_vm::recovery_defaults(&self.work);
+        all.retain(|(name, _)| meta.iter().all(|(given, _)| given != name));
+        let primitive = guest.add_to(&mut self.work, &[meta, &all].concat());
         set_value(&mut self.work, primitive, "meta_attributes", "allow-migrate", true);
         if self
             .work

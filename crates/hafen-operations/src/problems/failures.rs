@@ -67,6 +67,9 @@ fn of_failures(
     let (what, how) = words_on(first, &names(&hosts));
     let name = known.map(|(_, one)| one.name.clone());
     let cleans = name.as_ref().unwrap_or(&first.resource);
+    let waits =
+        picture.waits_for(cleans).map(|what| format!(". {cleans} waits for {what}")).unwrap_or_default();
+    let how = how + &waits;
     Some(Problem {
         fix: format!("`hafen crm resource cleanup {cleans}` once it is mended"),
         act: name.clone().map(|resource| Act::CleanUp { resource }),

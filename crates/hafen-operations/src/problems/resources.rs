@@ -49,7 +49,8 @@ pub(super) fn problems(picture: &Picture, all: &mut Vec<Problem>) {
     all.extend(idle.into_iter().map(|resource| {
         let (id, name) = (&resource.id, resource.name.clone());
         let fix = if waiting.is_some() { String::new() } else { format!("`hafen explain {name}` tells why") };
-        let problem = Problem::new(urgency, condition, kind, format!("{id} does not run"), why.clone());
+        let why = picture.waits_for(&name).map_or_else(|| why.clone(), |what| format!("it waits for {what}"));
+        let problem = Problem::new(urgency, condition, kind, format!("{id} does not run"), why);
         Problem { fix, resource: Some(name), ..problem }
     }));
 }

@@ -13,6 +13,7 @@ pub(crate) mod words;
 
 use hafen_cib::Cib;
 
+use crate::corrections::{self, Correction, Effect};
 use crate::date::Seconds;
 use crate::input::status::base_name;
 use crate::ledger::Change;
@@ -71,6 +72,25 @@ pub struct Part {
     pub because: Vec<String>,
     /// Host by host, the best first.
     pub hosts: Vec<Standing>,
+}
+
+impl Part {
+    fn add_corrections(&mut self, corrections: &[Correction]) {
+        for correction in corrections.iter().filter(|one| one.resource == base_name(&self.resource)) {
+            let matters = match (correction.effect, &self.planned_on) {
+                (Effect::Wait, Some(host)) => {
+                    !self.running_on.contains(host) && correction.delays(&correction.resource, host)
+                }
+                (Effect::Wait, None) => self.running_on.is_empty(),
+                (Effect::Uncertain, _) => {
+                    self.headline = correction.sentence() + ".";
+                    false
+                }
+                _ => true,
+            };
+            self.because.extend(matters.then(|| correction.sentence() + "."));
+        }
+    }
 }
 
 /// How a primitive stands on a host.
@@ -151,11 +171,13 @@ impl std::error::Error for Unknown {}
 /// The CIB has no such resource, or no such host.
 pub fn explain(cib: &Cib, now: u64, resource: &str, host: Option<&str>) -> Result<Explanation, Unknown> {
     let seconds = Seconds::try_from(now).unwrap_or(Seconds::MAX);
-    let mut cluster = run::unpack(cib, seconds, Options { explain: true, ..Options::default() });
-    // The role is changed by planning.
-    let roles: Vec<_> = cluster.resource_ids().map(|id| cluster.shown_role(id)).collect();
-    let unconnected = cluster.unconnected_remotes();
-    cluster.run_all();
+    let (corrections, cib) = (corrections::read(cib), &*corrections::applied(cib));
+    let options = Options { explain: true, ..Options::default() };
+    let (cluster, (roles, unconnected)) = run::decide_with(cib, seconds, options, |cluster| {
+        // Planning changes the roles.
+        let roles: Vec<_> = cluster.resource_ids().map(|id| cluster.shown_role(id)).collect();
+        (roles, cluster.unconnected_remotes())
+    });
     let parts = cluster.parts_of(resource);
     if parts.is_empty() {
         return Err(unknown_resource(&cluster, resource));
@@ -181,7 +203,9 @@ pub fn explain(cib: &Cib, now: u64, resource: &str, host: Option<&str>) -> Resul
         explanation.notes.extend(cluster.failed_migration_note(part));
         let hosts = cluster.standings(part, &ledger);
         let role = roles.get(part.0 as usize).copied().unwrap_or_default();
-        explanation.parts.push(cluster.part(part, role, hosts, asked_host, &ledger));
+        let mut part = cluster.part(part, role, hosts, asked_host, &ledger);
+        part.add_corrections(&corrections);
+        explanation.parts.push(part);
     }
     if parts.iter().any(|part| cluster.rsc(*part).left_alone) {
         // Whatever would have it start on a host may start it a second time.

@@ -150,6 +150,10 @@ impl<'a> Cluster<'a> {
             connection
                 .meta
                 .extend(renamed([("remote-allow-migrate", "allow-migrate"), ("is-managed", "is-managed")]));
+            if self.node_by_name(name).is_some_and(|node| self.node(node).link.is_doubted) {
+                // Nothing starts anywhere before the node is probed, and connecting changes nothing in an unmanaged VM.
+                connection.meta.remove("is-managed");
+            }
             let timeout = known.meta.get("remote-connect-timeout").map_or("60s", String::as_str);
             connection.ops.push(Operation::implied("start", 0, Some(timeout)));
             connection.guest_of = Some(known.id.clone());

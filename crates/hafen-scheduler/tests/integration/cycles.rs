@@ -104,6 +104,10 @@ fn a_resource_restarts_instead_of_migrating_when_what_it_follows_restarts() {
     assert!(operations(&plan, "migrate_to").is_empty());
     assert_eq!(operations(&plan, "start").len(), 4);
     assert!(!format!("{:?}", preview(&before, &after, NOW)).contains("Migrate"));
+    for (id, _) in operations(&plan, "start") {
+        let explained = hafen_scheduler::explain::explain(&after, NOW, id, None).expect("known");
+        assert!(!explained.parts[0].headline.ends_with("live."), "{explained:?}");
+    }
 }
 
 #[test]

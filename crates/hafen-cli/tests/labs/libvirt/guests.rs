@@ -68,6 +68,7 @@ pub(crate) fn from_create_to_delete() -> Option<()> {
     let (first, second) = (first.as_str(), if first == "host1" { "host2" } else { "host1" });
     until("vm1 boots", || stand.lives("vm1").0 == 1);
     stand.says(second, "hafen vm list", "160 MiB");
+    stand.says(second, "hafen crm configure show vm1", "retry-pause=10s migration-threshold=3");
     stand.says(second, "timeout 60 hafen vm console vm1 </dev/null | grep -m 1 HB", "name=vm1");
     let viewer = "until exec 3</dev/tcp/127.0.0.1/5999; do sleep 0.2; done; head -c 3 <&3";
     stand.says(

@@ -1,0 +1,128 @@
+//! A cluster that starts waits for its hosts before it fences the missing ones.
+//!
+//! Servers differ by minutes in how long they boot. After a power cut that is too long to keep all VMs down for a host that may be
+//! dead. So each host stores which others were shut down cleanly, and only those get the long wait. The record proves nothing: a host
+//! that stays away is still fenced.
+
+use std::collections::BTreeSet;
+
+use hafen_protocol::HostId;
+use hafen_protocol::message::Message;
+use hafen_scheduler::readable;
+
+use super::Node;
+use crate::events;
+use crate::membership::Phase;
+use crate::replica::HostState;
+
+const BOOT_TIMEOUT: &str = "host-boot-timeout";
+
+impl Node {
+    /// Whether this host has not seen quorum since it booted, has none now or was removed, and runs nothing.
+    pub(super) fn has_not_begun(&self) -> bool {
+        let may_not = !self.quorate() || self.local.is_removed();
+        let waits = !self.replica.seasoned && !self.local.was_seasoned() && may_not;
+        waits && self.runs_nothing()
+    }
+
+    /// The properties `dc-deadtime` and `host-boot-timeout` can lengthen the daemon's own setting.
+    pub(super) fn startup_wait_ms(&self) -> u64 {
+        let cib = self.replica.cib();
+        let asked =
+            cib.configured_property("dc-deadtime").map_or(0, |_| cib.property_duration_ms("dc-deadtime"));
+        let clean = if self.awaits_clean_host() { cib.property_duration_ms(BOOT_TIMEOUT) } else { 0 };
+        self.settings.startup_wait_ms.max(asked).max(clean)
+    }
+
+    /// A cluster that starts waits for its hosts, so that it does not fence those that are a little late.
+    pub(super) fn ready_to_plan(&mut self) -> bool {
+        if self.replica.seasoned {
+            return true;
+        }
+        if self.local.is_removed() {
+            // With others that were removed it may have the old majority, and would fence those who went on.
+            self.planner.ready_since = None;
+            return self.local.was_seasoned();
+        }
+        let without_quorum = self.replica.properties().ignores_quorum();
+        if !self.quorate() && !without_quorum {
+            // The wait begins with quorum. A daemon that was started again in a cluster that had planned obeys
+            // no-quorum-policy at once. So does one that has just booted and coordinates a member that runs something.
+            self.planner.ready_since = None;
+            let mut members = self.replica.hosts.values().filter(|record| record.state == HostState::Member);
+            return self.local.was_seasoned()
+                || members.any(|record| record.status.claims.may_run_something());
+        }
+        let since = *self.planner.ready_since.get_or_insert(self.now.monotonic_ms);
+        let is_here = |host: &HostId| {
+            let state = self.replica.hosts.get(host).map(|record| &record.state);
+            matches!(state, Some(HostState::Member | HostState::Down { .. }))
+        };
+        let all_here = self.replica.configured.keys().all(is_here);
+        let waited = self.now.monotonic_ms >= since.saturating_add(self.startup_wait_ms());
+        if (all_here || waited && !self.awaits_unheard()) && !self.planner.started_said {
+            self.planner.started_said = self.multicast(&Message::Started);
+            self.log(events::started(all_here));
+        }
+        false
+    }
+
+    /// Whether a host is in the ring whose daemon has told nobody here what it runs. That may be anything: it has to speak, or to
+    /// be fenced, before something starts elsewhere.
+    pub(super) fn awaits_unheard(&self) -> bool {
+        self.replica.hosts.iter().any(|(host, record)| {
+            let is_foreign = self.membership.foreign.contains_key(host);
+            record.state == HostState::DaemonLost && record.boot_id.is_empty() && !is_foreign
+        })
+    }
+
+    /// Stores the hosts that were shut down cleanly. A host that shuts down cannot see the others follow, and assumes that they do.
+    pub(super) fn step_clean_hosts(&mut self) {
+        let me = self.me().host;
+        let is_member = self.replica.hosts.get(&me).is_some_and(|record| record.state == HostState::Member);
+        if self.membership.phase != Phase::Synchronised || !self.replica.seasoned || !is_member {
+            return;
+        }
+        let is_leaving = self.drain_age_ms(me).is_some() || self.stops_all();
+        let clean = self.replica.hosts.iter().filter(|(host, record)| match record.state {
+            HostState::Down { proof } => proof.is_none(),
+            HostState::Member => is_leaving && **host != me,
+            HostState::Unseen => self.store.clean_hosts().contains(host),
+            _ => false,
+        });
+        let clean: BTreeSet<HostId> = clean.map(|(host, _)| *host).collect();
+        self.store.keep_clean_hosts(clean, self.replica.cib());
+    }
+
+    /// Whether a host is missing that was shut down cleanly, and would be fenced when the wait ends.
+    fn awaits_clean_host(&self) -> bool {
+        let would_fence = self.fencing_enabled() && self.replica.properties().startup_fencing;
+        if !would_fence
+            || self.replica.seasoned
+            || self.local.was_seasoned()
+            || !self.planner.operator_fencings.is_empty()
+        {
+            return false;
+        }
+        let mut records = self.store.clean_hosts().iter().filter_map(|host| self.replica.hosts.get(host));
+        records.any(|record| !matches!(record.state, HostState::Member | HostState::Down { .. }))
+    }
+
+    /// What a starting cluster waits for, for the status.
+    pub(super) fn startup_wait(&self) -> Option<String> {
+        let missing = self
+            .replica
+            .hosts
+            .values()
+            .filter(|record| record.state == HostState::Unseen && !self.replica.seasoned);
+        let names: Vec<&str> = missing.map(|record| record.uname.as_str()).collect();
+        let (first, limit) = (names.first()?, readable(self.startup_wait_ms()));
+        let wait = format!("{} to boot, at most {limit}", names.join(" and "));
+        Some(match self.awaits_clean_host() {
+            false => wait,
+            true => format!(
+                "{wait} ({BOOT_TIMEOUT}), and then for its fencing. To go on at once, run `hafen fence now {first}`"
+            ),
+        })
+    }
+}

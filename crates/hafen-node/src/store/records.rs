@@ -1,0 +1,43 @@
+//! What a snapshot holds besides the configuration. It changes rarely, so each change writes a new snapshot.
+
+use std::collections::BTreeSet;
+
+use hafen_protocol::HostId;
+
+use super::{Alarm, FenceEntry, Store, StoredState};
+
+impl Store {
+    /// Stores what ran on several hosts at once, and the fencings on record, unless that is what is stored.
+    pub fn keep_records<S: StoredState>(&mut self, alarms: &[Alarm], fencings: &[FenceEntry], state: &S) {
+        // An entry never changes.
+        let newest = |all: &[FenceEntry], id: &str| all.last().is_none_or(|entry| entry.start.id == id);
+        let id = fencings.last().map_or("", |entry| &entry.start.id);
+        let is_known = self.fencings.len() == fencings.len() && newest(&self.fencings, id);
+        if self.alarms == alarms && is_known {
+            return;
+        }
+        self.alarms = alarms.to_vec();
+        self.fencings = fencings.to_vec();
+        self.write_records(state);
+    }
+
+    /// The other hosts that were shut down cleanly.
+    pub fn clean_hosts(&self) -> &BTreeSet<HostId> {
+        &self.clean_hosts
+    }
+
+    /// Stores them, if they have changed.
+    pub fn keep_clean_hosts<S: StoredState>(&mut self, hosts: BTreeSet<HostId>, state: &S) {
+        if self.clean_hosts != hosts {
+            self.clean_hosts = hosts;
+            self.write_records(state);
+        }
+    }
+
+    fn write_records<S: StoredState>(&mut self, state: &S) {
+        self.next_ticket();
+        if !self.is_failed() {
+            self.begin_generation(state);
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! How long a cluster that starts waits for a missing host.
+
+use hafen_protocol::HostId;
+use hafen_protocol::client::Request;
+
+use crate::recovery::{cluster, fencings};
+use crate::running_on;
+use crate::world::World;
+
+/// These hosts are shut down cleanly, and the others lose power. Then host1 and host2 boot.
+fn restarted(mut world: World, clean: &[u32]) -> World {
+    for host in clean {
+        world.ask(*host, Request::Shutdown);
+        world.until("it has left", |world| world.exits.iter().any(|(left, _)| left == host));
+        world.power_off(HostId(*host));
+        world.pass(10_000);
+    }
+    (1..=3).for_each(|host| world.power_off(HostId(host)));
+    world.pass(10_000);
+    world.events.clear();
+    (1..=2).for_each(|host| world.boot(HostId(host)));
+    world
+}
+
+#[test]
+fn a_host_that_was_shut_down_cleanly_may_boot_minutes_late() {
+    for clean in [&[1, 2, 3][..], &[3, 2, 1], &[3]] {
+        let mut world = restarted(cluster(""), clean);
+        world.pass(240_000);
+        assert_eq!(fencings(&world), 0, "{clean:?}: {}", world.story());
+        let waits = world.status(2).waiting_for.unwrap_or_default();
+        assert!(waits.starts_with("host3 to boot"), "{waits}");
+        world.boot(HostId(3));
+        world.until("c runs", |world| running_on(world, "c") == [3]);
+        assert_eq!(fencings(&world), 0, "{clean:?}: {}", world.story());
+        // The next power cut has the short wait again.
+        restarted(world, &[]).until("c runs", |world| running_on(world, "c").len() == 1);
+    }
+}
+
+#[test]
+fn the_wait_for_a_clean_host_ends_by_time_confirmation_or_fencing() {
+    let (host, origin) = ("host3".to_owned(), "a test".to_owned());
+    let confirm = Request::ConfirmOff { host: host.clone(), origin: origin.clone() };
+    for request in [None, Some(confirm), Some(Request::Fence { host, action: "off".to_owned(), origin })] {
+        let mut world = restarted(cluster(""), &[1, 2, 3]);
+        world.pass(if request.is_some() { 30_000 } else { 280_000 });
+        assert!(running_on(&world, "c").is_empty());
+        request.map(|request| world.ask(2, request));
+        world.until("c runs", |world| running_on(world, "c").len() == 1);
+    }
+}
+
+#[test]
+fn a_host_that_had_failed_is_not_waited_for() {
+    let mut world = cluster("");
+    world.power_off(HostId(3));
+    world.pass(30_000);
+    restarted(world, &[2, 1]).until("c runs", |world| running_on(world, "c").len() == 1);
+}

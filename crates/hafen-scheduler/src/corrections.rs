@@ -1,0 +1,156 @@
+//! What a running cluster does differently from Pacemaker's rules, for reasons that only its daemons know.
+//!
+//! The coordinator applies corrections to the scheduler's input. Clients get the same list in the status section, so that previews and
+//! explanations agree with the cluster. `crm_simulate` ignores it.
+
+use std::borrow::Cow;
+
+use hafen_cib::{Cib, Element};
+
+/// The child of the status section that lists them.
+const SECTION: &str = "hafen_corrections";
+
+/// How a resource is treated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effect {
+    /// It moves by a stop and a start.
+    NoMigration,
+    /// It is left as it is.
+    Unmanaged,
+    /// It is not started.
+    Stopped,
+    /// It moves no running resource that it is colocated with.
+    NoInfluence,
+    /// Its failed stop fences no host.
+    BlockStop,
+    /// Its start or move is planned as usual, and delayed.
+    Wait,
+    /// It may run where its history does not show it, so the plan for it is no answer.
+    Uncertain,
+}
+
+const NAMES: [(Effect, &str); 7] = [
+    (Effect::NoMigration, "no-migration"),
+    (Effect::Unmanaged, "unmanaged"),
+    (Effect::Stopped, "stopped"),
+    (Effect::NoInfluence, "no-influence"),
+    (Effect::BlockStop, "block-stop"),
+    (Effect::Wait, "wait"),
+    (Effect::Uncertain, "uncertain"),
+];
+
+/// One correction.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Correction {
+    /// The ID of a primitive.
+    pub resource: String,
+    /// How it is treated.
+    pub effect: Effect,
+    /// The rest of a sentence that begins with the ID: `waits for the stop of db on host2`.
+    pub text: String,
+    /// The destination that a wait is limited to.
+    pub host: Option<String>,
+}
+
+impl Correction {
+    /// A correction for all hosts.
+    pub fn new(resource: &str, effect: Effect, text: impl Into<String>) -> Self {
+        Correction { resource: resource.to_owned(), effect, text: text.into(), host: None }
+    }
+
+    /// Whether it delays a start of a resource on a host, or a move there.
+    pub(crate) fn delays(&self, resource: &str, host: &str) -> bool {
+        self.effect == Effect::Wait
+            && self.resource == resource
+            && self.host.as_ref().is_none_or(|own| own == host)
+    }
+
+    pub(crate) fn sentence(&self) -> String {
+        format!("{} {}", self.resource, self.text)
+    }
+}
+
+impl Effect {
+    /// Changes the configuration of a resource, so that the scheduler decides accordingly.
+    pub fn apply(self, cib: &mut Cib, resource: &str) {
+        match self {
+            Effect::NoMigration => force_meta(cib, resource, "allow-migrate", "false"),
+            Effect::Unmanaged => force_meta(cib, resource, "is-managed", "false"),
+            Effect::Stopped => force_meta(cib, resource, "target-role", "Stopped"),
+            Effect::NoInfluence => force_meta(cib, resource, "critical", "false"),
+            Effect::BlockStop => block_stop(cib, resource),
+            Effect::Wait | Effect::Uncertain => {}
+        }
+    }
+}
+
+/// Sets a meta attribute that overrides the configured one.
+fn force_meta(cib: &mut Cib, resource: &str, name: &str, value: &str) {
+    let Some(primitive) = cib.resource(resource).map(|resource| resource.element().node()) else { return };
+    let (document, id) = (cib.document_mut(), format!("{resource}-forced-{name}"));
+    let set = document.insert_element(primitive, 0, "meta_attributes");
+    document.set_attribute(set, "id", &id);
+    document.set_attribute(set, "score", "INFINITY");
+    document
+        .append_new(set, "nvpair")
+        .with("id", &format!("{id}-value"))
+        .with("name", name)
+        .with("value", value);
+}
+
+/// Sets `on-fail=block` for the stop.
+fn block_stop(cib: &mut Cib, id: &str) {
+    let Some(resource) = cib.resource(id) else { return };
+    let timeout = format!("{}ms", resource.operation_timeout_ms("stop", 0));
+    let (primitive, operations) = (resource.element().node(), resource.element().child("operations"));
+    let stops = operations.into_iter().flat_map(|all| all.children_named("op"));
+    let stops: Vec<_> = stops.filter(|op| op.attribute("name") == Some("stop")).map(|op| op.node()).collect();
+    let (operations, document) = (operations.map(|all| all.node()), cib.document_mut());
+    stops.iter().for_each(|stop| document.set_attribute(*stop, "on-fail", "block"));
+    if stops.is_empty() {
+        let operations = operations.unwrap_or_else(|| document.append_element(primitive, "operations"));
+        let stop = document.append_new(operations, "op").with("id", &format!("{id}-stop-blocks"));
+        stop.with("name", "stop").with("interval", "0").with("timeout", &timeout).with("on-fail", "block");
+    }
+}
+
+/// Adds corrections to the status section.
+pub fn write(cib: &mut Cib, corrections: &[Correction]) {
+    if corrections.is_empty() {
+        return;
+    }
+    let status = cib.status_or_new();
+    let document = cib.document_mut();
+    let section = document.append_element(status, SECTION);
+    for Correction { resource, effect, text, host } in corrections {
+        let name = NAMES.iter().find(|(known, _)| known == effect).map_or("", |(_, name)| name);
+        let element = document.append_new(section, "correction").with("rsc", resource);
+        let element = element.with("effect", name).with("text", text);
+        if let Some(host) = host {
+            element.with("node", host);
+        }
+    }
+}
+
+/// The corrections in the status section, without those that only a later release knows.
+pub(crate) fn read(cib: &Cib) -> Vec<Correction> {
+    let correction = |element: Element<'_>| {
+        let (effect, _) = NAMES.iter().find(|(_, name)| Some(*name) == element.attribute("effect"))?;
+        let host = element.attribute("node").map(str::to_owned);
+        Some(Correction {
+            host,
+            ..Correction::new(element.attribute("rsc")?, *effect, element.attribute("text")?)
+        })
+    };
+    let section = cib.status().and_then(|status| status.child(SECTION));
+    section.into_iter().flat_map(Element::children).filter_map(correction).collect()
+}
+
+/// A CIB with the corrections of its status section applied.
+pub(crate) fn applied(cib: &Cib) -> Cow<'_, Cib> {
+    let mut corrected = Cow::Borrowed(cib);
+    for correction in read(cib).iter().filter(|one| !matches!(one.effect, Effect::Wait | Effect::Uncertain)) {
+        correction.effect.apply(corrected.to_mut(), &correction.resource);
+    }
+    corrected
+}
