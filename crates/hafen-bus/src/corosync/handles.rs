@@ -3,6 +3,8 @@
 //! One thread owns all of them. Callbacks only put an event into that thread's queue: the binding holds a lock while
 //! they run, and cannot be called from there; and its context argument is broken, so the queue belongs to the thread.
 
+mod votes;
+
 use std::cell::RefCell;
 use std::collections::{BTreeSet, VecDeque};
 use std::time::{Duration, UNIX_EPOCH};
@@ -10,7 +12,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use hafen_protocol::quorum::{SYNC_TIMEOUT_MS_DEFAULT, SYNC_TIMEOUT_MS_MAXIMUM};
 use hafen_protocol::{HostId, RingId};
 use hafen_sys::ReadableDescriptor;
-use rust_corosync::{CsError, DispatchFlags, NodeId, TrackFlags, cfg, cmap, cpg, quorum, votequorum};
+use rust_corosync::{CsError, DispatchFlags, NodeId, TrackFlags, cfg, cmap, cpg, quorum};
 
 use super::CorosyncError;
 use super::group::Address;
@@ -284,41 +286,6 @@ impl Handles {
     /// The configured hosts.
     pub(super) fn node_list(&self) -> Result<NodeList, CorosyncError> {
         nodelist::read(&self.cmap)
-    }
-
-    /// A human has proven `without` off: nobody waits for them any more, and their votes are not expected.
-    pub(super) fn proceed_without(&self, without: &BTreeSet<HostId>) -> Result<(), CorosyncError> {
-        cmap::set_number(&self.cmap, "quorum.cancel_wait_for_all", 1_u8)
-            .map_err(|error| failure("cancel the wait for all hosts", error))?;
-        let callbacks = votequorum::Callbacks {
-            quorum_notification_fn: None,
-            nodelist_notification_fn: None,
-            expectedvotes_notification_fn: None,
-        };
-        let votes = votequorum::initialize(&callbacks).map_err(refusal)?;
-        let own = cpg::local_get(&self.cpg).map_err(|error| failure("ask for this host's nodeid", error))?;
-        let info = votequorum::get_info(&votes, own).map_err(|error| failure("ask for votes", error))?;
-        if info.flags.contains(votequorum::NodeInfoFlags::VOTEQUORUM_INFO_QUORATE) {
-            return Ok(());
-        }
-        let votes_of = |host: &HostId| {
-            votequorum::get_info(&votes, NodeId::from(host.0)).map_or(1, |info| info.node_votes.max(1))
-        };
-        let absent: u32 = without.iter().map(votes_of).sum();
-        // What is expected now may have been lowered before, for some of the same hosts.
-        let hosts = self.node_list()?.hosts;
-        let configured: u32 = hosts.keys().map(votes_of).sum();
-        let configured = configured.saturating_add(self.number("quorum.device.votes").unwrap_or(0));
-        let expected = info.highest_expected.max(info.node_expected_votes).max(configured);
-        let is_member = |host: &HostId| {
-            let info = votequorum::get_info(&votes, NodeId::from(host.0));
-            info.is_ok_and(|info| matches!(info.node_state, votequorum::NodeState::Member))
-        };
-        // When all missing hosts are off, a quorum device has no other partition to vote for, and its vote is not needed.
-        let all_are_off = hosts.keys().all(|host| without.contains(host) || is_member(host));
-        let present: u32 = hosts.keys().filter(|host| is_member(host)).map(votes_of).sum();
-        let expected = if all_are_off { present } else { expected.saturating_sub(absent) }.max(1);
-        votequorum::set_expected(&votes, expected).map_err(|error| failure("lower the expected votes", error))
     }
 
     /// Why a connection that worked has ended.

@@ -281,6 +281,9 @@ impl Thread {
         }
         if duties.ping <= instant {
             handles.ping()?;
+            if let Err(error) = handles.follow_suspended_device() {
+                tracing::warn!("the quorum device's votes will be checked again: {error}");
+            }
             // A reload of corosync.conf can change it.
             self.pulse.set_silence_limit(handles.silence_limit());
             duties.ping = instant + PING_INTERVAL;
