@@ -8,6 +8,7 @@ mod foreign;
 mod guests;
 mod leases;
 mod life;
+mod recovery;
 
 use hafen_sys::Signal;
 

@@ -1,10 +1,11 @@
 //! Setting clusters up on hosts with networks of their own: `init`, `join`, `leave`, `remove`, `files`, `quorum tune`, with real
-//! Corosyncs. One at a time: see `.config/nextest.toml`.
+//! Corosyncs.
 
 mod bundles;
 mod members;
 mod releases;
 mod remote;
+mod restarts;
 
 use std::time::{Duration, Instant};
 
@@ -107,6 +108,8 @@ fn a_cluster_sets_itself_up_in_two_commands() {
     let (lab, _lease) = up(&place, bare(3));
     let line = join_line(&does(&lab, "host1", &format!("hafen init --name web {LINKS}")));
     settled(&lab, 1);
+    let policy = does(&lab, "host1", "chrt -p $(cat /run/corosync.pid)");
+    assert!(!policy.contains("SCHED_RR"), "Corosync can starve the lab's switch: {policy}");
     does(&lab, "host2", &line);
     settled(&lab, 2);
     assert!(two_node(&lab, "host1") && two_node(&lab, "host2"));
@@ -315,14 +318,17 @@ fn timings_are_measured_and_changed_on_all_hosts() {
     let (lab, _lease) = up(&place, bare(3));
     set_up(&lab, 3);
     let measured = does(&lab, "host2", "hafen quorum tune");
-    for part in ["host1 -> host3 on link 1", "host3 -> host2 on link 0", "The timings fit", "margin"] {
+    for part in ["host1 -> host3 on link 1", "host3 -> host2 on link 0", "within 2500 ms", "margin"] {
         assert!(measured.contains(part), "{part} is not in {measured}");
     }
-    let tuned = does(&lab, "host2", "hafen quorum tune --detection 4700 --apply");
+    // The echoes depend on this machine's load. Only long timings fit whatever that is.
+    let tuned = does(&lab, "host2", "hafen quorum tune --detection 44300 --apply");
     assert!(tuned.contains("In place on all hosts"), "{tuned}");
+    let again = does(&lab, "host1", "hafen quorum tune --detection 44300");
+    assert!(again.contains("The timings fit"), "{again}");
     for host in ["host1", "host2", "host3"] {
         let token = "corosync-cmapctl -g runtime.config.totem.token";
-        until("the reload has reached all", || shell(&lab, host, token).ends_with("= 2000"));
+        until("the reload has reached all", || shell(&lab, host, token).ends_with("= 20000"));
     }
     settled(&lab, 3);
     refuses(&lab, "host1", "hafen quorum tune --detection 200", &["cannot be noticed within 200 ms"]);
@@ -337,12 +343,12 @@ fn timings_are_measured_and_changed_on_all_hosts() {
     refuses(
         &lab,
         "host2",
-        "hafen quorum tune --detection 2500 --apply",
+        "hafen quorum tune --detection 20000 --apply",
         &["corosync.conf differs", "hafen files"],
     );
     does(&lab, "host1", "hafen files push");
     assert!(does(&lab, "host3", "hafen files").contains("same      /etc/corosync/corosync.conf"));
-    does(&lab, "host2", "hafen quorum tune --detection 2500 --apply");
+    does(&lab, "host2", "hafen quorum tune --detection 20000 --apply");
     assert!(
         shell(&lab, "host3", "cat /etc/corosync/corosync.conf").contains("quorum_votes: 1"),
         "what was added stays"

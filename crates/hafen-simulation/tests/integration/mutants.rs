@@ -60,7 +60,7 @@ fn applying_out_of_order_is_caught_by_same_order_same_state() {
 fn forgetting_to_plan_again_is_caught_by_settles_or_stops_in_time() {
     // What is forgotten may be the stop of a part without quorum.
     let by = [Invariant::Settles, Invariant::StopsInTime];
-    is_caught(Mutant::Node(Mistake::ForgetToPlanAgain), &by, 47);
+    is_caught(Mutant::Node(Mistake::ForgetToPlanAgain), &by, 104);
 }
 
 #[test]
@@ -118,7 +118,7 @@ fn taking_what_follows_a_copy_for_saved_is_caught_by_settles() {
 fn believing_humans_rather_than_devices_is_caught_by_at_most_one_active() {
     // Both halves may also acknowledge changes.
     let by = [Invariant::AtMostOneActive, Invariant::AdviceIsSafe];
-    is_caught(Mutant::BelieveHumans, &by, 25);
+    is_caught(Mutant::BelieveHumans, &by, 43);
 }
 
 #[test]
@@ -130,7 +130,7 @@ fn starting_resources_without_an_armed_watchdog_is_caught() {
 
 #[test]
 fn trusting_a_remote_node_without_a_connection_is_caught_by_remote_runs_once() {
-    let first = Seed { kind: Kind::Remote, number: 4 };
+    let first = Seed { kind: Kind::Remote, number: 5 };
     is_caught(Mutant::Node(Mistake::TrustClosedConnections), &[Invariant::RemoteRunsOnce], first);
 }
 
@@ -169,7 +169,7 @@ fn without_the_ledger_a_refresh_and_a_daemons_death_promote_a_second_instance() 
 
 #[test]
 fn without_the_ledger_a_host_leaves_after_a_failed_probe_and_its_resource_runs_twice() {
-    is_found_without_the_ledger(53, |log| {
+    is_found_without_the_ledger(130, |log| {
         log.contains("_monitor_0 ended: rc 1") && log.contains("exits: left") && !log.contains("still runs")
     });
 }

@@ -67,6 +67,17 @@ pub(crate) fn shell(lab: &Lab, host: &str, script: &str) -> String {
     String::from_utf8_lossy(&output.stdout).trim().to_owned()
 }
 
+pub(crate) fn wall_ms() -> u64 {
+    std::time::UNIX_EPOCH.elapsed().expect("after 1970").as_millis().try_into().expect("it fits")
+}
+
+/// A host's events since a time.
+pub(crate) fn events(lab: &Lab, host: &str, since_ms: u64) -> Vec<hafen_protocol::client::Event> {
+    let client = lab.client(host, std::time::Duration::from_secs(60)).expect("a daemon");
+    let all = client.events(Some(0), false).expect("events").map(|event| event.expect("an event"));
+    all.filter(|event| event.wall_ms >= since_ms).collect()
+}
+
 /// Plays a scenario in a lab of its own.
 pub(crate) fn scenario(name: &str, spec: LabSpec) {
     let place = Place::new();
