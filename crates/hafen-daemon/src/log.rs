@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use hafen_cib::Cib;
 use hafen_node::api::ConfigurationChanged;
+use hafen_node::status_xml::Absences;
 use hafen_protocol::client::{Event, Reply};
 
 use crate::times::Times;
@@ -42,7 +43,7 @@ pub(crate) struct SharedEvents(Mutex<VecDeque<Event>>);
 /// What is written to files.
 enum Item {
     Event(Box<Event>),
-    Input { number: u64, cib: Box<Cib>, now_seconds: u64 },
+    Input { number: u64, cib: Box<Cib>, absences: Absences, now_seconds: u64 },
     Change(Box<ConfigurationChanged>),
 }
 
@@ -110,9 +111,9 @@ impl EventLog {
     }
 
     /// Saves the input of a transition, so that its decision can be made again later.
-    pub(crate) fn save_input(&mut self, number: u64, cib: Box<Cib>, now_seconds: u64) {
+    pub(crate) fn save_input(&mut self, number: u64, cib: Box<Cib>, absences: Absences, now_seconds: u64) {
         // The writer makes the text. For a large cluster that would delay the first step of the plan.
-        self.write(Item::Input { number, cib, now_seconds });
+        self.write(Item::Input { number, cib, absences, now_seconds });
     }
 
     /// Keeps on record how the configuration changed.
@@ -159,7 +160,9 @@ fn write_items(folder: &Path, items: &Receiver<Item>) {
     while let Ok(item) = items.recv() {
         let outcome = match item {
             Item::Event(event) => append(folder, &event),
-            Item::Input { number, cib, now_seconds } => save(folder, number, &dated(*cib, now_seconds)),
+            Item::Input { number, cib, absences, now_seconds } => {
+                save(folder, number, &dated(absences.restore(*cib), now_seconds))
+            }
             Item::Change(change) => changes::add(folder, &change),
         };
         if let Err(error) = &outcome

@@ -314,7 +314,9 @@ impl Shell {
                 self.log.add(*event);
             }
             Output::ConfigurationChanged(change) => self.log.save_change(change),
-            Output::SaveInput { number, cib, now } => self.log.save_input(number, cib, now),
+            Output::SaveInput { number, cib, absences, now } => {
+                self.log.save_input(number, cib, absences, now)
+            }
             Output::Exit { reason } => self.exit = Some(reason),
             // Carried out above.
             _ => {}

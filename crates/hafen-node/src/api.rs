@@ -271,6 +271,8 @@ pub enum Output {
         number: u64,
         /// The CIB that the scheduler was given.
         cib: Box<Cib>,
+        /// The histories to restore in it before it is saved.
+        absences: crate::status_xml::Absences,
         /// Seconds since the Unix epoch, as the scheduler was told.
         now: u64,
     },

@@ -5,6 +5,7 @@
 //! (`join="pending"`, so nothing is run on it) and that is in maintenance (a transient attribute, so what it runs is
 //! not moved away); `crm_simulate` of Pacemaker 3.0 plans nothing for such a node.
 
+mod absences;
 mod operation;
 mod remote;
 #[cfg(test)]
@@ -17,6 +18,7 @@ use hafen_protocol::HostId;
 use hafen_protocol::message::{Execute, HostStatus, ResourceHistory};
 use hafen_scheduler::{FAILED_MIGRATION, LEFT_ALONE};
 
+pub use self::absences::Absences;
 use self::operation::Operation;
 pub(crate) use self::remote::write_remotes;
 use crate::replica::HostState;

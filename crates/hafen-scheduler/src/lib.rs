@@ -48,6 +48,7 @@ pub use forecast::{Fate, Forecast, Hindrance, ResourceForecast, forecast};
 pub use hash_order::hash_order;
 pub use input::failed_migrations::FAILED_MIGRATION;
 pub use input::rules::rule_holds_at;
+pub use input::status::PROBED_ABSENT;
 pub use ledger::{Change, Decision, Entry, Ledger, Measure, Reason};
 pub use leftovers::{Leftover, LeftoverKind, leftovers};
 pub use lint::{Problem, lint};

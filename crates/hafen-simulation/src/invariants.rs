@@ -29,6 +29,8 @@ pub enum Invariant {
     StopsInTime,
     /// Once a lost host is proven off, its resources begin to start, whatever unrelated operations are in flight.
     RecoversInTime,
+    /// The input that a coordinator saves gives the same plan as the short form that it used.
+    InputsReplay,
     /// A host that has just booted fences nobody before it was in a quorate view with another host, or heard an
     /// operator's word.
     NoPingPong,
@@ -57,6 +59,7 @@ impl fmt::Display for Invariant {
             Invariant::NoFencingStorm => "no_fencing_storm",
             Invariant::StopsInTime => "stops_in_time",
             Invariant::RecoversInTime => "recovers_in_time",
+            Invariant::InputsReplay => "inputs_replay",
             Invariant::NoPingPong => "no_ping_pong",
             Invariant::OneSurvives => "one_survives",
             Invariant::OffIsOff => "off_is_off",

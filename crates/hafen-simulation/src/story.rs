@@ -174,6 +174,7 @@ pub fn promise(invariant: Invariant) -> &'static str {
         Invariant::NoFencingStorm => "a host is fenced only for a cause, and once for each",
         Invariant::StopsInTime => "a host that has lost quorum stops in time what it runs, or is reset",
         Invariant::RecoversInTime => "recovery waits for nothing unrelated",
+        Invariant::InputsReplay => "a saved input gives the same plan",
         Invariant::NoPingPong => "a host that has just booted fences nobody before it has seen its cluster",
         Invariant::OneSurvives => "of two hosts that shoot each other one survives",
         Invariant::OffIsOff => "a host that is said to be off is off",

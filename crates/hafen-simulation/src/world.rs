@@ -31,9 +31,11 @@ use std::fmt;
 
 use hafen_cib::Cib;
 use hafen_node::Input;
+use hafen_node::status_xml::Absences;
 use hafen_protocol::sequencer::{Output as NetworkOutput, Sequencer};
 use hafen_protocol::view::ViewId;
 use hafen_protocol::{HostId, MemberId, Now};
+use hafen_scheduler::schedule;
 
 use self::happening::Happening;
 use crate::agents::Agents;
@@ -414,8 +416,15 @@ impl World {
         self.note(None, format_args!("reached {situation:?}"));
     }
 
-    /// Keeps an input of the scheduler for whoever plays the seed again.
-    fn save_input(&mut self, host: HostId, number: u64, cib: Cib, now: u64) {
+    /// Keeps an input of the scheduler for whoever plays the seed again, and checks one in 16 against its saved form.
+    fn save_input(&mut self, host: HostId, number: u64, (cib, absences): (Cib, Absences), now: u64) {
+        let is_sample = number % 16 == self.options.seed.number % 16 && absences != Absences::default();
+        if is_sample && schedule(&cib, now) != schedule(&absences.restore(cib.clone()), now) {
+            self.violate(
+                Invariant::InputsReplay,
+                format!("the saved input {number} of host{host} gives another plan"),
+            );
+        }
         if self.inputs.len() >= INPUTS_MAXIMUM {
             self.inputs.pop_front();
         }

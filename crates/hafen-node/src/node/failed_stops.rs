@@ -55,6 +55,11 @@ impl Node {
     fn failed_stops(&self) -> Vec<FailedStop<'_>> {
         let mut found = Vec::new();
         for place in self.replica.places().filter(|place| *place.state == HostState::Member) {
+            // A host notes each failure in an attribute, and has far fewer of those than histories.
+            if place.id == place.host && !place.status.attributes.keys().any(|name| name.ends_with("#stop_0"))
+            {
+                continue;
+            }
             for (name, history) in &place.status.resources {
                 let Some(failure) = history::told_failure(history) else { continue };
                 if failure.task == "stop" && failure.op_status != STATUS_NOT_CONNECTED {

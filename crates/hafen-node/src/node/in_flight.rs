@@ -13,6 +13,7 @@ use hafen_scheduler::ActionKind;
 use super::Node;
 use crate::driver::{Driver, Others};
 use crate::history;
+use crate::status_xml::Absences;
 
 /// The task of an [`Operation`] that is a fencing.
 pub(super) const FENCING: &str = "fencing";
@@ -102,7 +103,7 @@ impl Node {
     ///
     /// Pacemaker's rules take a pending stop for done, and a pending migration for a resource that runs twice. So what takes a
     /// resource down is shown as not begun, and it keeps its memory. A migration is pinned to its target.
-    pub(super) fn planning_cib_in_flight(&self) -> Cib {
+    pub(super) fn planning_input_in_flight(&self) -> (Cib, Absences) {
         let mut before = (*self.replica).clone();
         let mut pins = Vec::new();
         for order in self.replica.awaited_orders(self.quorate()) {
@@ -117,15 +118,15 @@ impl Node {
                 target.status.arriving.remove(&order.resource);
             }
         }
-        let mut cib = self.planning_cib_of(&before);
+        let (mut cib, absences) = self.planning_input(&before);
         let is_plain = |id: &str| self.replica.cib().resource(id).is_some() && self.replica.runs_once(id);
-        let Some(section) = cib.constraints().map(|section| section.node()) else { return cib };
+        let Some(section) = cib.constraints().map(|section| section.node()) else { return (cib, absences) };
         for (number, (resource, target)) in pins.iter().filter(|(id, _)| is_plain(id)).enumerate() {
             let location = cib.document_mut().append_new(section, "rsc_location");
             let location = location.with("id", &format!("{resource}-migrating-{number}"));
             location.with("rsc", resource).with("node", target).with("score", "INFINITY");
         }
-        cib
+        (cib, absences)
     }
 }
 

@@ -3,24 +3,18 @@
 use std::collections::BTreeMap;
 
 use hafen_cib::Cib;
+use hafen_protocol::HostId;
 use hafen_protocol::message::HostStatus;
 use hafen_scheduler::corrections::{self, Correction, Effect};
 
 use super::Node;
 use crate::replica::{HostState, Replica};
-use crate::status_xml;
+use crate::status_xml::{self, Absences};
 
 /// Previews and explanations mention only operations that have run this long. Most others end before anybody has read that.
 const LONG_OPERATION_SECONDS: u64 = 5;
 
-/// Which operation histories a CIB has.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Histories {
-    All,
-    /// Those of resources that their host may be running. With 32 hosts, that is one in 32.
-    Claimed,
-}
-
+/// A status with only the histories of the resources that its host may be running.
 fn claimed_part(status: &HostStatus) -> HostStatus {
     let claimed = status
         .claims
@@ -58,10 +52,11 @@ impl Node {
 
     /// The whole CIB: the configuration, and the status as this member knows it.
     pub fn live_cib(&self) -> Cib {
-        self.cib_of(&self.replica, Histories::All)
+        self.cib_of(&self.replica, &BTreeMap::new())
     }
 
-    fn cib_of(&self, replica: &Replica, histories: Histories) -> Cib {
+    /// `reduced` replaces the status of some hosts.
+    fn cib_of(&self, replica: &Replica, reduced: &BTreeMap<HostId, HostStatus>) -> Cib {
         let mut cib = self.replica.cib().clone();
         let root = cib.root().node();
         let quorate = if self.quorate() { "1" } else { "0" };
@@ -73,9 +68,6 @@ impl Node {
             // What no-quorum-policy=fence looks at: quorum was lost, it is not just awaited.
             cib.document_mut().set_attribute(root, "no-quorum-panic", "true");
         }
-        let reduced = replica.hosts.iter().filter(|_| histories == Histories::Claimed);
-        let reduced: BTreeMap<_, _> =
-            reduced.map(|(host, record)| (host, claimed_part(&record.status))).collect();
         let snapshots = replica.hosts.iter().map(|(&host, record)| status_xml::HostSnapshot {
             host,
             uname: &record.uname,
@@ -103,19 +95,27 @@ impl Node {
     /// host joined does not know it, and what the host runs would start a second time elsewhere. And without those that are no
     /// hosts here: they would be fenced for ever.
     pub fn planning_cib(&self) -> Cib {
-        self.planning_cib_of(&self.replica)
+        self.corrected(self.live_cib())
     }
 
-    /// The same with the status of another replica.
-    pub(super) fn planning_cib_of(&self, replica: &Replica) -> Cib {
-        let mut cib = self.with_known_hosts(self.cib_of(replica, Histories::All));
+    /// The same in the short form, with the status of this or another replica.
+    pub(super) fn planning_input(&self, replica: &Replica) -> (Cib, Absences) {
+        let (absences, reduced) = Absences::take(replica);
+        let mut cib = self.cib_of(replica, &reduced);
+        absences.list(&mut cib);
+        (self.corrected(cib), absences)
+    }
+
+    fn corrected(&self, cib: Cib) -> Cib {
+        let mut cib = self.with_known_hosts(cib);
         self.corrections().iter().for_each(|one| one.effect.apply(&mut cib, &one.resource));
         cib
     }
 
     /// The input for choosing fence devices, which depends only on what runs.
     pub(super) fn fencing_cib(&self) -> Cib {
-        self.with_known_hosts(self.cib_of(&self.replica, Histories::Claimed))
+        let reduced = self.replica.hosts.iter().map(|(host, record)| (*host, claimed_part(&record.status)));
+        self.with_known_hosts(self.cib_of(&self.replica, &reduced.collect()))
     }
 
     fn with_known_hosts(&self, mut cib: Cib) -> Cib {

@@ -12,6 +12,7 @@ use crate::api::Output;
 use crate::driver::{Command, Driver, DriverSettings};
 use crate::events::{self, Transition};
 use crate::properties;
+use crate::status_xml::Absences;
 use crate::testing::Mistake;
 
 /// A plan that does the same as the one before is held back, at first this long, in milliseconds.
@@ -132,8 +133,12 @@ impl Node {
     }
 
     /// Decides what to do, with all that the node adds to the scheduler's rules. Returns the scheduler's input, too.
-    fn make_plan(&mut self, operations: &[Operation]) -> (Cib, Plan) {
-        let mut cib = if operations.is_empty() { self.planning_cib() } else { self.planning_cib_in_flight() };
+    fn make_plan(&mut self, operations: &[Operation]) -> (Cib, Absences, Plan) {
+        let (mut cib, absences) = if operations.is_empty() {
+            self.planning_input(&self.replica)
+        } else {
+            self.planning_input_in_flight()
+        };
         self.free_stops(&mut cib);
         self.stop_if_suicide_fails(&mut cib);
         let mut plan = self.plan_around_failed_migrations(&mut cib, self.now.epoch_seconds());
@@ -147,14 +152,14 @@ impl Node {
             plan.actions.retain(|action| action.task() == "stonith" && action.inputs.is_empty());
             self.planner.has_held_back = true;
         }
-        (cib, plan)
+        (cib, absences, plan)
     }
 
     /// Plans, when there is a reason.
     fn step_schedule(&mut self) {
         let Some(operations) = self.plan_is_due() else { return };
         let Some(cause) = self.planner.cause.take() else { return };
-        let (now, (cib, plan)) = (self.now.epoch_seconds(), self.make_plan(&operations));
+        let (now, (cib, absences, plan)) = (self.now.epoch_seconds(), self.make_plan(&operations));
         self.mark_blocked_stops();
         self.planner.overlap_at = None;
         self.planner.planned_around = operations.iter().map(|one| one.key.clone()).collect();
@@ -196,7 +201,7 @@ impl Node {
         let number = self.planner.transition;
         let event = self.transition(number).planned(plan.actions.len(), &cause.text);
         self.log_plan(event, cause.events);
-        self.outputs.push_back(Output::SaveInput { number, cib: Box::new(cib), now });
+        self.outputs.push_back(Output::SaveInput { number, cib: Box::new(cib), absences, now });
         let properties = DriverSettings {
             transition: number,
             uuid: self.settings.transition_uuid.clone(),

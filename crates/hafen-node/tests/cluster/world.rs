@@ -14,6 +14,7 @@ use hafen_protocol::client::{Event, Reply, Request, StatusReport};
 use hafen_protocol::message::{Execute, FenceResult, FenceTry, OperationResult, ProofLevel};
 use hafen_protocol::sequencer::{self, Sequencer};
 use hafen_protocol::{Delivery, HostId, Incarnation, Machine, MemberId, Now, Transmission};
+use hafen_scheduler::schedule;
 
 use crate::scale::timed;
 use agents::Agents;
@@ -418,6 +419,9 @@ impl World {
                 Output::Storage { token, effect } => {
                     let result = if state.full { Err(StorageError::Full) } else { state.disk.apply(&effect) };
                     answers.push_back(Input::Storage { token, result });
+                }
+                Output::SaveInput { cib, absences, now, .. } if self.configured.len() < 10 => {
+                    assert_eq!(schedule(&cib, now), schedule(&absences.restore(*cib), now));
                 }
                 Output::Remember(remembered) => state.remembered = Some(remembered),
                 Output::Run(order) => {

@@ -32,6 +32,18 @@ pub(crate) struct NodeHistory<'a> {
     pub(crate) expired_recurring: Vec<Record<'a>>,
 }
 
+impl NodeHistory<'_> {
+    pub(super) fn new(resource: ResourceId, node: NodeIndex) -> Self {
+        NodeHistory {
+            resource,
+            node,
+            on_fail: OnFail::Ignore,
+            last_failure: None,
+            expired_recurring: Vec::new(),
+        }
+    }
+}
+
 impl<'a> Cluster<'a> {
     pub(crate) fn unpack_operation(&mut self, history: &mut NodeHistory<'a>, mut record: Record<'a>) {
         if record.id.is_empty()

@@ -4,11 +4,15 @@ use hafen_cib::xml::Element;
 
 use super::blank::blank;
 use super::find::{Guess, Guesses};
-use super::history::{NodeHistory, OnFail};
+use super::history::NodeHistory;
 use super::record::{self, Record};
 use crate::ledger::Cause;
 use crate::model::{Cluster, NodeIndex, Requires, ResourceId, Role, Task, Variant};
 use crate::score;
+
+/// The attribute of a `node_state` that stands for the records of probes that found nothing: the IDs of primitives outside of
+/// clones, separated by spaces. Only a coordinator's own input has it.
+pub const PROBED_ABSENT: &str = "hafen-probed-absent";
 
 impl<'a> Cluster<'a> {
     /// Reads all operation history.
@@ -74,6 +78,27 @@ impl<'a> Cluster<'a> {
         if has_orphans {
             records(state).for_each(|record| self.link_former_container(record));
         }
+        for id in state.attribute(PROBED_ABSENT).into_iter().flat_map(str::split_ascii_whitespace) {
+            if let Some(resource) = self.by_id.get(id).copied() {
+                self.unpack_absence(resource, node);
+            }
+        }
+    }
+
+    /// Has the effect of a history with one probe that found nothing.
+    fn unpack_absence(&mut self, resource: ResourceId, node: NodeIndex) {
+        let saved = std::mem::replace(&mut self.rsc_mut(resource).role, Role::Stopped);
+        self.set_next_role(resource, Role::Unknown);
+        self.finish_history(&NodeHistory::new(resource, node), saved);
+    }
+
+    /// Concludes from a history. The resource keeps the highest role that it has on any node.
+    fn finish_history(&mut self, history: &NodeHistory<'a>, role_elsewhere: Role) {
+        self.settle_state(history);
+        self.apply_target_role(history.resource);
+        if role_elsewhere > self.rsc(history.resource).role {
+            self.rsc_mut(history.resource).role = role_elsewhere;
+        }
     }
 
     fn unpack_record(
@@ -96,23 +121,12 @@ impl<'a> Cluster<'a> {
         }
         let saved = self.rsc(resource).role;
         self.rsc_mut(resource).role = Role::Unknown;
-        let mut history = NodeHistory {
-            resource,
-            node,
-            on_fail: OnFail::Ignore,
-            last_failure: None,
-            expired_recurring: Vec::new(),
-        };
+        let mut history = NodeHistory::new(resource, node);
         for operation in &operations {
             self.unpack_operation(&mut history, *operation);
         }
         self.note_active_operations(&history, &operations);
-        self.settle_state(&history);
-        self.apply_target_role(resource);
-        let reached = self.rsc(resource).role;
-        if saved > reached {
-            self.rsc_mut(resource).role = saved;
-        }
+        self.finish_history(&history, saved);
         Some(resource)
     }
 

@@ -273,7 +273,9 @@ impl World {
                 self.note(Some(from.host), format_args!("exits: {reason}"));
                 self.exited(from);
             }
-            Output::SaveInput { number, cib, now } => self.save_input(from.host, number, *cib, now),
+            Output::SaveInput { number, cib, absences, now } => {
+                self.save_input(from.host, number, (*cib, absences), now)
+            }
             Output::Run(_)
             | Output::Cancel { .. }
             | Output::AcknowledgeResults { .. }
