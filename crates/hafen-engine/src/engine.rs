@@ -268,9 +268,10 @@ impl Engine {
         }
         // What runs is stopped as it was started, although it may be configured in another way by now, or not any more.
         if matches!(operation.task.as_str(), "stop" | "demote")
-            && let Some(known) = self.state.parameters_in_force(&operation.resource, &operation.agent)
+            && let Some(known) = self.state.operation_in_force(&operation.resource, &operation.agent)
         {
-            operation.parameters.clone_from(known);
+            operation.agent.clone_from(&known.agent);
+            operation.parameters.clone_from(&known.parameters);
         }
         let queued = self.resources.get(&operation.resource).map_or(0, |resource| resource.queue.len());
         let history = &self.state.history;

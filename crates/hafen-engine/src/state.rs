@@ -268,20 +268,23 @@ impl JournalState {
         });
     }
 
-    /// The parameters with which a resource became what it is now; nothing where it is not known to be active by this agent.
-    pub fn parameters_in_force(
-        &self,
-        resource: &str,
-        agent: &AgentName,
-    ) -> Option<&BTreeMap<String, String>> {
+    /// The operation that made a resource active or found it so. One of another agent than the configured one counts only if the
+    /// resource has not been started or probed since.
+    pub fn operation_in_force(&self, resource: &str, configured: &AgentName) -> Option<&Operation> {
         let first = OperationKey { resource: resource.to_owned(), task: String::new(), interval_ms: 0 };
         let its = self.history.range(first..).take_while(|(key, _)| key.resource == resource);
-        let once =
+        let mut once =
             its.filter(|(key, _)| key.interval_ms == 0).filter_map(|(_, history)| history.last.as_ref());
-        let latest =
-            once.filter(|result| result.tells_what_is_active()).max_by_key(|result| result.call_id)?;
-        let is_active = latest.operation.task != "stop" && latest.operation.agent == *agent;
-        is_active.then_some(&latest.operation.parameters)
+        let latest = once
+            .clone()
+            .filter(|result| result.tells_what_is_active())
+            .max_by_key(|result| result.call_id)?;
+        let supersedes = |later: &AgentResult| {
+            later.call_id > latest.call_id
+                && matches!(later.operation.task.as_str(), "start" | "migrate_from" | "monitor")
+        };
+        let is_current = latest.operation.agent == *configured || !once.any(supersedes);
+        (latest.operation.task != "stop" && is_current).then_some(&latest.operation)
     }
 
     /// The shortest journal with this state as its fold.

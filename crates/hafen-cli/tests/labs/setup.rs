@@ -1,6 +1,7 @@
 //! Setting clusters up on hosts with networks of their own: `init`, `join`, `leave`, `remove`, `files`, `quorum tune`, with real
 //! Corosyncs.
 
+mod agent_change;
 mod bundles;
 mod members;
 mod releases;

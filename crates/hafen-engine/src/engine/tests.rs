@@ -423,11 +423,18 @@ fn what_runs_is_stopped_as_it_was_started() {
         bench.execute(2, with("stop", configured, "9"));
         assert_eq!(stopped_with(&bench), expected);
     }
-    // Another agent has other parameters.
-    let mut bench = Bench::new();
-    bench.execute(0, with("start", "old", "1"));
-    bench.end(1, "a start", end(0));
+    // A new agent knows nothing of what the old one started, but has to clean up after its own failed start.
     let other = AgentName::new("ocf", Some("test"), "other").expect("a name");
-    bench.execute(2, Operation { agent: other, ..with("stop", "new", "2") });
-    assert_eq!(stopped_with(&bench), "new");
+    for (has_tried, expected) in [(false, "old"), (true, "new")] {
+        let mut bench = Bench::new();
+        bench.execute(0, with("monitor", "old", "1"));
+        bench.end(1, "a monitor", end(0));
+        if has_tried {
+            bench.execute(1, Operation { agent: other.clone(), ..with("start", "new", "2") });
+            bench.end(2, "a start", end(1));
+        }
+        bench.execute(2, Operation { agent: other.clone(), ..with("stop", "new", "3") });
+        assert_eq!(stopped_with(&bench), expected);
+        assert!(bench.engine.state().operations.values().all(|stop| (stop.agent == other) == has_tried));
+    }
 }
