@@ -13,6 +13,7 @@ mod attributes;
 mod change_queue;
 mod changes;
 pub(crate) mod copies;
+mod corrections;
 mod delivered;
 mod disarming;
 mod disk;

@@ -5,14 +5,10 @@ use std::collections::BTreeMap;
 use hafen_cib::Cib;
 use hafen_protocol::HostId;
 use hafen_protocol::message::HostStatus;
-use hafen_scheduler::corrections::{self, Correction, Effect};
 
 use super::Node;
 use crate::replica::{HostState, Replica};
 use crate::status_xml::{self, Absences};
-
-/// Previews and explanations mention only operations that have run this long. Most others end before anybody has read that.
-const LONG_OPERATION_SECONDS: u64 = 5;
 
 /// A status with only the histories of the resources that its host may be running.
 fn claimed_part(status: &HostStatus) -> HostStatus {
@@ -124,57 +120,6 @@ impl Node {
         let hosts = records.map(|(&host, record)| (host, record.uname.clone())).collect();
         crate::edits::ensure_nodes(&mut cib, &hosts);
         self.strangers().iter().for_each(|(id, _)| crate::edits::drop_node(&mut cib, id));
-        cib
-    }
-
-    /// The changes of the scheduler's input.
-    fn corrections(&self) -> Vec<Correction> {
-        let each = |effect, text: &'static str| move |id: &str| Correction::new(id, effect, text);
-        let paused = each(Effect::Stopped, "could not connect, and counts as stopped until its next try");
-        let blocked =
-            each(Effect::BlockStop, "has failed to stop on several hosts, so no more are fenced for it");
-        let overdue = each(Effect::NoMigration, "does not migrate, because drain-timeout has passed");
-        let failing =
-            each(Effect::NoInfluence, "has a retry-pause, so it is tried again even without a cleanup");
-        (self.paused_connections().map(paused))
-            .chain(self.failing_everywhere().into_iter().map(blocked))
-            .chain(self.overdue_in_drains().into_iter().map(overdue))
-            .chain(self.retries.failing().map(failing))
-            .collect()
-    }
-
-    /// The resources that await a probe where they may run, and those with a copy that the cluster did not start.
-    fn uncertain_resources(&self) -> Vec<Correction> {
-        let mut found = Vec::new();
-        for site in self.replica.places() {
-            let has_no_history =
-                |id: &&str| site.status.resources.get(*id).is_none_or(|one| one.operations.is_empty());
-            let unprobed = site.status.claims.raised().filter(has_no_history);
-            for id in
-                unprobed.filter(|id| self.replica.runs_once(id) && !site.status.arriving.contains_key(*id))
-            {
-                let text = format!("may be running on {}, and has yet to be probed there", site.name);
-                found.push(Correction::new(id, Effect::Uncertain, text));
-            }
-        }
-        for (host, report) in self.replica.copy_reports() {
-            let text = format!(
-                "has a copy on {} that the cluster did not start. See `hafen status`",
-                self.replica.uname(host)
-            );
-            found.extend(report.foreign.keys().map(|id| Correction::new(id, Effect::Uncertain, &text)));
-        }
-        found
-    }
-
-    /// The whole CIB for clients, with the corrections that their previews and explanations need.
-    pub(super) fn client_cib(&self) -> Cib {
-        let (mut cib, mut all) = (self.live_cib(), self.corrections());
-        let waits = self.waits(LONG_OPERATION_SECONDS).into_iter();
-        all.extend(waits.map(|(id, what)| Correction::new(id, Effect::Wait, format!("waits for {what}"))));
-        all.extend(self.paused_migrations());
-        all.extend(self.uncertain_resources());
-        corrections::write(&mut cib, &all);
         cib
     }
 }

@@ -78,16 +78,19 @@ fn a_blocked_stop_is_explained_without_a_fencing() {
 
 #[test]
 fn a_cleanup_leaves_no_plan_waiting_and_the_resource_is_unknown_until_its_probe() {
-    let mut world = cluster("");
+    let mut world = cluster(r#"<rsc_order id="order" first="c" then="b"/>"#);
     world.agents.slow.insert(("c".to_owned(), "monitor".to_owned()), 600_000);
     world.monitor_finds(3, "c_monitor_10000", 7);
     world.until("its monitor begins", |world| count(world, "monitor", "c") == 1);
+    world.pass(100);
     world.agents.slow.insert(("c".to_owned(), "monitor".to_owned()), 3_000);
     world.ask(1, Request::Cleanup { resource: "c".to_owned(), host: None, failures: None });
     world.pass(2_000);
     assert_eq!(field(&mut world, "c", "state"), "unknown");
     let text = explain(&mut world, "c");
     assert!(text.starts_with("c may be running on host3"), "{text}");
+    let text = explain(&mut world, "b");
+    assert!(text.starts_with("b is left as it is until c") && !text.contains("required"), "{text}");
     world.pass(8_000);
     assert!(settled(&world, 1) && count(&world, "start", "c") == 1, "{}", world.story());
 }

@@ -84,6 +84,7 @@ impl Part {
                 (Effect::Wait, None) => self.running_on.is_empty(),
                 (Effect::Uncertain, _) => {
                     self.headline = correction.sentence() + ".";
+                    self.because.clear();
                     false
                 }
                 _ => true,
