@@ -194,7 +194,8 @@ impl World {
         let is_stopped = |node: HostId| {
             let connection =
                 coordinator.and_then(|coordinator| coordinator.replica().cib().resource(&uname(node.0)));
-            connection.is_some_and(|connection| connection.meta("target-role") == Some("Stopped"))
+            // A shrunk run may have no connection at all.
+            connection.is_none_or(|connection| connection.meta("target-role") == Some("Stopped"))
         };
         let mut remotes =
             self.remotes.iter().filter(|(node, remote)| remote.machine.is_none() && !is_stopped(**node));
