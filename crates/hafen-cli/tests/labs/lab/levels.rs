@@ -12,13 +12,17 @@ fn a_copy_of_a_running_cluster_is_committed() {
         return;
     }
     let place = Place::new();
-    let (_lab, _lease) = up(&place, hosts(2));
+    let (lab, _lease) = up(&place, hosts(2));
     let copies = tempfile::tempdir().expect("a folder");
+    let coordinator = std::cell::OnceCell::new();
     let crm = |words: &str| {
         let mut command = Command::new(EXECUTABLE);
         command.arg("crm").args(words.split(' '));
         command.env("HAFEN_LAB", place.layout().root()).env_remove("HAFEN_SOCKET").env_remove("CIB_file");
         command.env("CIB_shadow_dir", copies.path()).env("XDG_CONFIG_HOME", copies.path());
+        if let Some(socket) = coordinator.get() {
+            command.env_remove("HAFEN_LAB").env("HAFEN_SOCKET", socket);
+        }
         let output = command.output().expect("hafen runs");
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         (output.status.success(), text(&output.stdout) + &text(&output.stderr))
@@ -52,6 +56,9 @@ fn a_copy_of_a_running_cluster_is_committed() {
     done("resource trace d");
     assert_eq!(done("configure show d").matches("trace_ra=1").count(), 3);
     done("resource untrace d");
+    // Only the coordinator has the scheduler's inputs.
+    let status = lab.client("host1", Duration::from_secs(60)).expect("a daemon").status().expect("a status");
+    coordinator.get_or_init(|| lab.daemon_socket(&status.coordinator.expect("elected")).expect("a socket"));
     done("cib import 1 first");
     assert!(done("-c first cib diff").contains("- primitive d ocf:pacemaker:Dummy"));
     let (is_done, text) = crm("cib import 999999 x");
