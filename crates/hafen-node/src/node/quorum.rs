@@ -51,10 +51,10 @@ impl Node {
         lost.or(back).filter(|&at| at > self.now.monotonic_ms)
     }
 
-    /// Whether a host is away that would be fenced.
+    /// Whether a host would be fenced. It may be the one whose Corosync has restored quorum, a moment before its daemon joins.
     fn misses_hosts(&self) -> bool {
         let lost = |state: &HostState| matches!(state, HostState::Unclean { .. } | HostState::Unseen);
-        self.replica.hosts.iter().any(|(host, record)| lost(&record.state) && !self.membership.in_ring(*host))
+        self.replica.hosts.values().any(|record| lost(&record.state))
     }
 
     /// When this host stops what it runs because quorum was lost.

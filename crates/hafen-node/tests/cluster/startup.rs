@@ -58,3 +58,18 @@ fn a_host_that_had_failed_is_not_waited_for() {
     world.pass(30_000);
     restarted(world, &[2, 1]).until("c runs", |world| running_on(world, "c").len() == 1);
 }
+
+#[test]
+fn a_host_that_restores_quorum_is_not_fenced_before_its_daemon_joins() {
+    let mut world = cluster("");
+    for host in [3, 2] {
+        world.power_off(HostId(host));
+        world.pass(30_000);
+    }
+    world.sequencer(hafen_protocol::sequencer::Input::HostUp(HostId(2)));
+    world.until("there is quorum", |world| world.node(1).quorate());
+    world.pass(2_000);
+    assert_eq!(fencings(&world), 1, "{}", world.story());
+    world.pass(10_000);
+    assert_eq!(fencings(&world), 2, "its daemon stays away: {}", world.story());
+}
