@@ -1,4 +1,4 @@
-//! What a running cluster does differently from Pacemaker's rules, for reasons that only its daemons know.
+//! A running cluster's exceptions to Pacemaker's rules, for reasons that only its daemons know.
 //!
 //! The coordinator applies corrections to the scheduler's input. Clients get the same list in the status section, so that previews and
 //! explanations agree with the cluster. `crm_simulate` ignores it.

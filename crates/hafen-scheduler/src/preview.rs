@@ -23,7 +23,7 @@ pub struct Preview {
     pub is_last_host: bool,
     /// What protects the cluster now, and would not any more.
     pub gaps: Vec<Gap>,
-    /// What is wrong with the changed configuration, and is not with the present one. Also what its consequences wait for.
+    /// New problems of the changed configuration, and delays of its consequences.
     pub warnings: Vec<String>,
 }
 

@@ -416,7 +416,7 @@ impl World {
         self.note(None, format_args!("reached {situation:?}"));
     }
 
-    /// Keeps an input of the scheduler for whoever plays the seed again, and checks one in 16 against its saved form.
+    /// Keeps an input of the scheduler for a replay of the seed, and checks one in 16 against its saved form.
     fn save_input(&mut self, host: HostId, number: u64, (cib, absences): (Cib, Absences), now: u64) {
         let is_sample = number % 16 == self.options.seed.number % 16 && absences != Absences::default();
         if is_sample && schedule(&cib, now) != schedule(&absences.restore(cib.clone()), now) {

@@ -67,7 +67,7 @@ impl Node {
         false
     }
 
-    /// Whether a host is in the ring whose daemon has told nobody here what it runs. That may be anything: it has to speak, or to
+    /// Whether a host is in the ring whose daemon has not reported its resources. It may run anything, so it has to report, or to
     /// be fenced, before something starts elsewhere.
     pub(super) fn awaits_unheard(&self) -> bool {
         self.replica.hosts.iter().any(|(host, record)| {
@@ -108,7 +108,7 @@ impl Node {
         records.any(|record| !matches!(record.state, HostState::Member | HostState::Down { .. }))
     }
 
-    /// What a starting cluster waits for, for the status.
+    /// Names the hosts that a starting cluster waits for.
     pub(super) fn startup_wait(&self) -> Option<String> {
         let missing = self
             .replica
@@ -121,7 +121,7 @@ impl Node {
         Some(match self.awaits_clean_host() {
             false => wait,
             true => format!(
-                "{wait} ({BOOT_TIMEOUT}), and then for its fencing. To go on at once, run `hafen fence now {first}`"
+                "{wait} ({BOOT_TIMEOUT}), and then for its fencing. To fence all missing hosts now, run `hafen fence now {first}`"
             ),
         })
     }

@@ -12,7 +12,7 @@ use crate::driver::{Driver, WaitingFor};
 use crate::replica::HostState;
 
 impl Node {
-    /// What a start or move of each primitive would have to wait for. Operations count from an age on.
+    /// Names the obstacle to a start or move of each primitive. Operations younger than `age_seconds` are left out.
     pub(super) fn waits(&self, age_seconds: u64) -> BTreeMap<&str, String> {
         if let Some(wait) = self.startup_wait().filter(|_| self.quorate()) {
             return self.replica.cib().primitives().map(|resource| (resource.id(), wait.clone())).collect();
@@ -79,7 +79,7 @@ impl Node {
         lost.map(|(host, _)| *host).chain(remotes.filter(|id| self.fencing_trouble(*id).is_some())).collect()
     }
 
-    /// What keeps the cluster from being settled, if no fencing is under way.
+    /// Names the reason why the cluster has not settled, if no fencing is under way.
     pub(super) fn plan_wait(&self) -> String {
         if let Some(site) = self.sites_to_fence().first() {
             return format!("{} to be fenced, or known to be off", self.replica.uname(*site));

@@ -1,4 +1,4 @@
-//! What a snapshot holds besides the configuration. It changes rarely, so each change writes a new snapshot.
+//! Stores alarms, fencings and the hosts that were shut down cleanly. They change rarely, so each change writes a new snapshot.
 
 use std::collections::BTreeSet;
 

@@ -244,7 +244,7 @@ pub struct ResourceReport {
     pub hosts: Vec<String>,
     /// Why it is so, if there is something to say.
     pub reason: String,
-    /// What its start waits for: `the stop of db on host2`.
+    /// The operation, fencing or pause that delays its start: `the stop of db on host2`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for: Option<String>,
     /// Since when it runs without having been stopped, in milliseconds since the Unix epoch, as far back as the answering host's log goes.
