@@ -106,6 +106,8 @@ pub struct Engine {
     delayed_fencings: BTreeMap<u64, u64>,
     /// Accepted, and on their way to the journal.
     recording: BTreeMap<u64, (Record, u64)>,
+    /// The probes that are being repeated with the resource's previous agent, by call id, and how they had ended.
+    repeated_probes: BTreeMap<u64, (Operation, End)>,
     concurrent_runs_limit: usize,
     shutting_down: bool,
     start_refusal: Option<Refusal>,
@@ -123,6 +125,7 @@ impl Engine {
             runs: BTreeMap::new(),
             delayed_fencings: BTreeMap::new(),
             recording: BTreeMap::new(),
+            repeated_probes: BTreeMap::new(),
             concurrent_runs_limit,
             shutting_down: false,
             start_refusal: None,

@@ -269,7 +269,7 @@ impl JournalState {
     }
 
     /// The operation that made a resource active or found it so. One of another agent than the configured one counts only if the
-    /// resource has not been started or probed since.
+    /// resource has not been found stopped since, or been started or probed by a different agent.
     pub fn operation_in_force(&self, resource: &str, configured: &AgentName) -> Option<&Operation> {
         let first = OperationKey { resource: resource.to_owned(), task: String::new(), interval_ms: 0 };
         let its = self.history.range(first..).take_while(|(key, _)| key.resource == resource);
@@ -282,6 +282,7 @@ impl JournalState {
         let supersedes = |later: &AgentResult| {
             later.call_id > latest.call_id
                 && matches!(later.operation.task.as_str(), "start" | "migrate_from" | "monitor")
+                && (later.operation.agent != latest.operation.agent || later.end.finds_nothing())
         };
         let is_current = latest.operation.agent == *configured || !once.any(supersedes);
         (latest.operation.task != "stop" && is_current).then_some(&latest.operation)
@@ -337,10 +338,9 @@ impl JournalState {
 impl AgentResult {
     /// Whether the resource is since then active with this operation's parameters, or stopped.
     fn tells_what_is_active(&self) -> bool {
-        let is_active = matches!(self.end.rc, OcfExitCode::OK | OcfExitCode::PROMOTED);
         let task = self.operation.task.as_str();
         let tells = matches!(task, "start" | "stop" | "migrate_from" | "reload" | "reload-agent" | "monitor");
-        tells && is_active && self.end.op_status == OpStatus::Done
+        tells && self.end.finds_running()
     }
 
     /// Whether the operation did not end as it was meant to: with the exit code that its transition key names, or else one

@@ -2,7 +2,7 @@
 
 use crate::{AgentClass, OcfExitCode, OpStatus};
 
-use super::{Engine, Now, Output};
+use super::{Engine, Now, Output, Queued};
 use crate::state::{AnyResult, Record};
 use crate::wire::{AgentResult, End, Event, FenceAgentResult, FenceOperation, Operation};
 
@@ -22,6 +22,16 @@ impl Engine {
             return self.record(Record::Ended { run: number });
         }
         if operation.interval_ms == 0 {
+            let (operation, end) =
+                match (self.repeated_probes.remove(&run.call_id), self.second_probe(&operation, &end)) {
+                    (Some(first), _) if end.finds_nothing() => first,
+                    (None, Some(second)) => {
+                        self.repeated_probes.insert(run.call_id, (operation, end));
+                        self.record(Record::Ended { run: number });
+                        return self.run_next(now, run.call_id, second);
+                    }
+                    _ => (operation, end),
+                };
             let void = operation.task == "migrate_to" && end.is_ok();
             let resource = operation.resource.clone();
             let since = end.started_at_seconds;
@@ -33,6 +43,27 @@ impl Engine {
             return;
         }
         self.recurring_ended(now, number, run.call_id, run.queue_time_ms, operation, end);
+    }
+
+    /// A new agent may not see what the previous one has started. If its probe finds no running resource, that one is asked.
+    fn second_probe(&self, probe: &Operation, end: &End) -> Option<Operation> {
+        if probe.task != "monitor" || end.finds_running() {
+            return None;
+        }
+        let Operation { agent, parameters, .. } =
+            self.state.operation_in_force(&probe.resource, &probe.agent)?;
+        (*agent != probe.agent && agent.class != AgentClass::Stonith).then(|| Operation {
+            agent: agent.clone(),
+            parameters: parameters.clone(),
+            ..probe.clone()
+        })
+    }
+
+    /// Replaces the operation of a call, and puts it first in its resource's queue.
+    fn run_next(&mut self, now: Now, call_id: u64, operation: Operation) {
+        let queued = Queued { call_id, not_before_ms: now.monotonic_ms, accepted_ms: now.monotonic_ms };
+        self.resources.entry(operation.resource.clone()).or_default().queue.push_front(queued);
+        self.record(Record::Accepted { call_id, operation });
     }
 
     fn recurring_ended(
@@ -140,6 +171,19 @@ impl End {
     pub fn not_recorded(reason: &str, now: Now) -> Self {
         let reason = format!("not begun, because the executor's journal cannot be written: {reason}");
         Self::bare(OcfExitCode::ERROR, OpStatus::Error, Some(reason), now)
+    }
+
+    pub(crate) fn finds_running(&self) -> bool {
+        self.op_status == OpStatus::Done && matches!(self.rc, OcfExitCode::OK | OcfExitCode::PROMOTED)
+    }
+
+    /// Whether a probe says that the resource is stopped, or cannot run with this agent at all.
+    pub(crate) fn finds_nothing(&self) -> bool {
+        use OcfExitCode as Code;
+        matches!(
+            self.rc,
+            Code::NOT_RUNNING | Code::NOT_INSTALLED | Code::INVALID_PARAM | Code::NOT_CONFIGURED
+        )
     }
 
     /// Whether the agent ended by itself with `OK`.

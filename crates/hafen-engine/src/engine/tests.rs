@@ -438,3 +438,31 @@ fn what_runs_is_stopped_as_it_was_started() {
         assert!(bench.engine.state().operations.values().all(|stop| (stop.agent == other) == has_tried));
     }
 }
+
+#[test]
+fn a_probe_also_asks_the_agent_that_started_the_resource() {
+    let new = AgentName::new("ocf", Some("test"), "new").expect("a name");
+    let by_new = |task, key| Operation { agent: new.clone(), ..operation("a", task, 0, key) };
+    // The answers of the new agent and of the old one, the probe's result, and whether the new agent gets the stop.
+    for (answers, result, new_stops) in [
+        (&[0][..], 0, true),
+        (&[7, 0], 0, false),
+        (&[1, 0], 0, false),
+        (&[7, 1], 1, false),
+        (&[7, 7], 7, true),
+        (&[7, 5], 7, true),
+        (&[1, 7], 1, true),
+    ] {
+        let mut bench = Bench::new();
+        bench.execute(0, operation("a", "start", 0, "1"));
+        bench.end(1, "a start", end(0));
+        bench.events.clear();
+        bench.execute(2, by_new("monitor", "2"));
+        answers.iter().for_each(|rc| bench.end(3, "a monitor", end(*rc)));
+        assert!(matches!(&bench.events[..], [Event::Result(one)] if one.end.rc.0 == result), "{answers:?}");
+        bench.execute(4, by_new("stop", "3"));
+        let stops: Vec<bool> =
+            bench.engine.state().operations.values().map(|stop| stop.agent == new).collect();
+        assert_eq!(stops, [new_stops], "{answers:?}");
+    }
+}
