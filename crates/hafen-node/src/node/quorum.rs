@@ -47,14 +47,26 @@ impl Node {
         let patient = self.replica.properties().patient_without_quorum && self.lost.is_none();
         let pause_ms = if patient { QUORUM_LOST_PATIENCE_MS } else { QUORUM_LOST_PAUSE_MS };
         let lost = self.quorum_lost_at.map(|since| since + pause_ms);
-        let back = self.quorum_back_at.filter(|_| self.misses_hosts()).map(|since| since + LATECOMERS_MS);
+        let back = self.quorum_back_at.and_then(|since| Some(since + self.wait_for_missing_ms()?));
         lost.or(back).filter(|&at| at > self.now.monotonic_ms)
     }
 
-    /// Whether a host would be fenced. It may be the one whose Corosync has restored quorum, a moment before its daemon joins.
-    fn misses_hosts(&self) -> bool {
-        let lost = |state: &HostState| matches!(state, HostState::Unclean { .. } | HostState::Unseen);
-        self.replica.hosts.values().any(|record| lost(&record.state))
+    /// How long the hosts that would be fenced are waited for after quorum has returned. One whose Corosync is back gets the time
+    /// that its daemon has for a restart.
+    fn wait_for_missing_ms(&self) -> Option<u64> {
+        let view = self.membership.view.as_ref();
+        let wait_ms = |host| {
+            let lacks_daemon =
+                view.is_some_and(|view| view.hosts.contains(host) && !view.members.contains_key(host));
+            if lacks_daemon { self.daemon_restart_timeout_ms().max(LATECOMERS_MS) } else { LATECOMERS_MS }
+        };
+        let is_lost = |state: &HostState| matches!(state, HostState::Unclean { .. } | HostState::Unseen);
+        self.replica
+            .hosts
+            .iter()
+            .filter(|(_, record)| is_lost(&record.state))
+            .map(|(host, _)| wait_ms(host))
+            .max()
     }
 
     /// When this host stops what it runs because quorum was lost.
