@@ -254,7 +254,10 @@ test('a fencing is in the checks, and in the history with its plan and a what-if
   hafen('crm', 'configure', 'primitive', 'bound', 'ocf:pacemaker:Dummy');
   hafen('crm', '--force', 'configure', 'location', 'only', 'bound', 'rule', '-inf:', '#uname', 'ne', 'host3');
   hafen('crm_resource', '--wait');
+  // Without stickiness, it could begin to move away before the host dies.
+  hafen('crm', 'resource', 'meta', 'volume', 'set', 'resource-stickiness', 'INFINITY');
   hafen('crm', 'configure', 'delete', 'there');
+  assert.equal(where('volume'), 'host3');
   hafen('lab', 'kill', 'host3');
   await page.goto(`${url}/history`);
   await page.getByRole('button', { name: /host3 left the ring/ }).click();

@@ -100,10 +100,14 @@ fn is_own(cluster: &mut Cluster, host: &str) -> Result<bool, Failure> {
 
 fn happenings(events: &[Event]) -> Vec<Happening> {
     let mut stories: BTreeMap<u64, u64> = BTreeMap::new();
-    let mut told = Vec::new();
+    let (mut told, mut losses) = (Vec::new(), BTreeSet::new());
     for event in events {
-        let story =
-            event.causes.iter().rev().find_map(|cause| stories.get(cause)).copied().unwrap_or(event.number);
+        // Of several causes, the loss of a host matters most, and then the last one.
+        let causes = event.causes.iter().filter_map(|cause| stories.get(cause)).copied();
+        let story = causes.max_by_key(|story| losses.contains(story)).unwrap_or(event.number);
+        if event.kind == "host-lost" {
+            losses.insert(story);
+        }
         // A change of the view says nothing by itself.
         if event.kind != "view" {
             stories.insert(event.number, story);
@@ -253,6 +257,7 @@ mod tests {
             ("change", vec![]),
             ("execute", vec![3]),
             ("result", vec![5]),
+            ("plan", vec![6, 4]),
         ];
         let event = |((kind, causes), number): ((&str, Vec<u64>), u64)| Event {
             number,
@@ -261,6 +266,6 @@ mod tests {
             ..Event::default()
         };
         let events: Vec<Event> = all.into_iter().zip(1..).map(event).collect();
-        assert_eq!(happenings(&events).iter().map(|one| one.story).collect::<Vec<_>>(), [2, 2, 4, 2]);
+        assert_eq!(happenings(&events).iter().map(|one| one.story).collect::<Vec<_>>(), [2, 2, 4, 2, 2]);
     }
 }
