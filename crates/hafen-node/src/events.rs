@@ -325,8 +325,7 @@ pub(crate) fn not_drained(resource: &str, host: &str, why: &str) -> Event {
 }
 
 /// The coordinator clears the fail counts of a resource with `retry-pause`.
-pub(crate) fn failures_cleared(resource: &str, is_down: bool) -> Event {
-    let why = if is_down { "so that it is started again" } else { "because it has run for an hour" };
+pub(crate) fn failures_cleared(resource: &str, why: &str) -> Event {
     let text = format!("the failures of {resource} are cleared {why}");
     of_resource(resource, event("retry", text, "retry-pause"))
 }

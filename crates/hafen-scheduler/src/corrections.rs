@@ -7,6 +7,9 @@ use std::borrow::Cow;
 
 use hafen_cib::{Cib, Element};
 
+use crate::date::Seconds;
+use crate::run::{self, Options};
+
 /// The child of the status section that lists them.
 const SECTION: &str = "hafen_corrections";
 
@@ -23,18 +26,21 @@ pub enum Effect {
     NoInfluence,
     /// Its failed stop fences no host.
     BlockStop,
+    /// Its failures ban it from no host, if it would otherwise be stopped.
+    LastResort,
     /// Its start or move is planned as usual, and delayed.
     Wait,
     /// It may run where its history does not show it, so the plan for it is no answer.
     Uncertain,
 }
 
-const NAMES: [(Effect, &str); 7] = [
+const NAMES: [(Effect, &str); 8] = [
     (Effect::NoMigration, "no-migration"),
     (Effect::Unmanaged, "unmanaged"),
     (Effect::Stopped, "stopped"),
     (Effect::NoInfluence, "no-influence"),
     (Effect::BlockStop, "block-stop"),
+    (Effect::LastResort, "last-resort"),
     (Effect::Wait, "wait"),
     (Effect::Uncertain, "uncertain"),
 ];
@@ -79,6 +85,7 @@ impl Effect {
             Effect::Stopped => force_meta(cib, resource, "target-role", "Stopped"),
             Effect::NoInfluence => force_meta(cib, resource, "critical", "false"),
             Effect::BlockStop => block_stop(cib, resource),
+            Effect::LastResort => force_meta(cib, resource, "migration-threshold", "0"),
             Effect::Wait | Effect::Uncertain => {}
         }
     }
@@ -147,10 +154,18 @@ pub(crate) fn read(cib: &Cib) -> Vec<Correction> {
 }
 
 /// A CIB with the corrections of its status section applied.
-pub(crate) fn applied(cib: &Cib) -> Cow<'_, Cib> {
+pub(crate) fn applied(cib: &Cib, now: Seconds) -> Cow<'_, Cib> {
     let mut corrected = Cow::Borrowed(cib);
-    for correction in read(cib).iter().filter(|one| !matches!(one.effect, Effect::Wait | Effect::Uncertain)) {
+    let (last_resorts, others): (Vec<_>, Vec<_>) =
+        read(cib).into_iter().partition(|one| one.effect == Effect::LastResort);
+    for correction in others.iter().filter(|one| !matches!(one.effect, Effect::Wait | Effect::Uncertain)) {
         correction.effect.apply(corrected.to_mut(), &correction.resource);
+    }
+    if !last_resorts.is_empty() {
+        let placed = run::decide(&corrected, now, Options::default()).places_planned();
+        for correction in last_resorts.iter().filter(|one| !placed.contains_key(&one.resource)) {
+            correction.effect.apply(corrected.to_mut(), &correction.resource);
+        }
     }
     corrected
 }

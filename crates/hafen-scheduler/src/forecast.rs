@@ -108,7 +108,7 @@ pub fn forecast(cib: &Cib, now: u64, lost_hosts: &[String]) -> Forecast {
         }
     }
     let before = run::unpack(cib, now, Options::default());
-    let changed = crate::corrections::applied(&changed);
+    let changed = crate::corrections::applied(&changed, now);
     let after = run::decide(&changed, now, Options { explain: true, ..Options::default() });
     result.have_quorum = after.properties.have_quorum;
     let (places_before, places_after) = (before.places_now(), after.places_planned());

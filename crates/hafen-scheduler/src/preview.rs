@@ -122,7 +122,7 @@ impl fmt::Display for Hindrance {
 #[must_use]
 pub fn preview(before: &Cib, after: &Cib, seconds: u64) -> Preview {
     let now = Seconds::try_from(seconds).unwrap_or(Seconds::MAX);
-    let inputs = [before, after].map(corrections::applied);
+    let inputs = [before, after].map(|cib| corrections::applied(cib, now));
     let present = run::decide(&inputs[0], now, Options::default());
     let changed = run::decide(&inputs[1], now, Options { explain: true, ..Options::default() });
     let due = present.consequences();

@@ -12,7 +12,7 @@ use super::{Driver, WaitingFor, command};
 /// What the driver is told about virtual machines.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Pacing {
-    /// All of them with their priorities.
+    /// The priorities of the VMs that the plan changes, and of those that are busy or booting.
     pub priorities: BTreeMap<String, i32>,
     /// `vm-start-limit`; 0 is none.
     pub start_limit: usize,

@@ -18,11 +18,13 @@ impl Node {
         let paused = each(Effect::Stopped, "could not connect, and counts as stopped until its next try");
         let blocked =
             each(Effect::BlockStop, "has failed to stop on several hosts, so no more are fenced for it");
+        let kept_off = each(Effect::Stopped, "stays off, because two hosts were fenced for its failed stops");
         let overdue = each(Effect::NoMigration, "does not migrate, because drain-timeout has passed");
         let failing =
             each(Effect::NoInfluence, "has a retry-pause, so it is tried again even without a cleanup");
         (self.paused_connections().map(paused))
             .chain(self.failing_everywhere().into_iter().map(blocked))
+            .chain(self.guests_kept_off().into_iter().map(kept_off))
             .chain(self.overdue_in_drains().into_iter().map(overdue))
             .chain(self.retries.failing().map(failing))
             .collect()
@@ -82,6 +84,10 @@ impl Node {
         let waits = self.waits(LONG_OPERATION_SECONDS).into_iter();
         all.extend(waits.map(|(id, what)| Correction::new(id, Effect::Wait, format!("waits for {what}"))));
         all.extend(self.paused_migrations());
+        let text = "returns to a host where it has failed if no other is left";
+        all.extend(
+            self.failed_elsewhere().into_keys().map(|id| Correction::new(id, Effect::LastResort, text)),
+        );
         all.extend(self.uncertain_resources());
         corrections::write(&mut cib, &all);
         cib

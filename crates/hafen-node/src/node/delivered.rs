@@ -51,6 +51,7 @@ impl Node {
             Message::Settled { position } if by_coordinator => {
                 self.requests.settled(position);
                 self.admission.settled();
+                self.log.settled();
             }
             Message::Shutdown { host } if by_coordinator => self.shutdown_ordered(host),
             Message::Execute(order) if by_coordinator => self.execute_delivered(in_order, position, *order),

@@ -29,25 +29,48 @@ struct FailedStop<'a> {
 }
 
 impl Node {
-    /// The resources whose failed stop fences nobody: too many hosts were fenced for it, or it has failed on several at once.
-    pub(super) fn failing_everywhere(&self) -> BTreeSet<&str> {
-        let fenced = self.replica.fence_history.iter().filter_map(|entry| {
+    /// The resources for whose failed stops the limit of fencings has been reached.
+    fn fenced_too_often(&self) -> BTreeSet<&str> {
+        repeated(self.replica.fence_history.iter().filter_map(|entry| {
             let Some(FenceReason::FailedStop(resource)) = &entry.start.reason else { return None };
             let is_recent = self.now.wall_ms.saturating_sub(entry.start.wall_ms) < COUNTS_FOR_MS;
             (is_recent && entry.result.outcome.is_ok()).then_some(resource.as_str())
+        }))
+    }
+
+    /// The VMs of guest nodes that are not started again, because their next failed stop could not be blocked.
+    pub(super) fn guests_kept_off(&self) -> BTreeSet<&str> {
+        let mut guests = self.fenced_too_often();
+        guests.retain(|id| {
+            self.replica.guest_in(id).is_some()
+                && self.replica.cib().resource(id).is_some()
+                && !self
+                    .replica
+                    .places()
+                    .any(|place| place.status.resources.get(*id).is_some_and(history::is_healthy))
         });
+        guests
+    }
+
+    /// The resources whose failed stop fences nobody: too many hosts were fenced for it, or it has failed on several at once.
+    pub(super) fn failing_everywhere(&self) -> BTreeSet<&str> {
         let failed = self.failed_stops();
         let on_places: BTreeSet<_> = failed.iter().map(|stop| (stop.resource, stop.place)).collect();
-        let mut blocked = &repeated(fenced) | &repeated(on_places.into_iter().map(|(resource, _)| resource));
+        let mut blocked =
+            &self.fenced_too_often() | &repeated(on_places.into_iter().map(|(resource, _)| resource));
         blocked.extend(failed.iter().filter(|stop| stop.is_marked).map(|stop| stop.resource));
-        // A guest node that cannot be stopped keeps every other resource from starting, and a resource that is blocked on a remote
-        // node pins its connection. Only a fencing ends that.
-        let on_remote = |resource: &str| {
-            failed
-                .iter()
-                .any(|stop| stop.resource == resource && !self.replica.hosts.contains_key(&stop.place))
+        // A guest node that cannot be stopped keeps every other resource from starting. Only a fencing ends that.
+        let in_guest = |stop: &FailedStop<'_>| {
+            let remote = self
+                .replica
+                .remote_name(stop.place)
+                .and_then(|name| self.replica.properties().remotes.get(name));
+            remote.is_some_and(|remote| remote.connection.machine.is_some())
         };
-        blocked.retain(|resource| self.replica.guest_in(resource).is_none() && !on_remote(resource));
+        blocked.retain(|id| {
+            self.replica.guest_in(id).is_none()
+                && !failed.iter().any(|stop| stop.resource == *id && in_guest(stop))
+        });
         blocked
     }
 
@@ -105,7 +128,10 @@ impl Node {
                 hosts.join(", ")
             ))
         };
-        blocked.into_iter().filter_map(line).collect()
+        let kept_off = self.guests_kept_off().into_iter().map(|id| {
+            format!("{id} stays off: two hosts were fenced for its failed stops. Fix the cause, then run `hafen fence forget --all`")
+        });
+        blocked.into_iter().filter_map(line).chain(kept_off).collect()
     }
 }
 

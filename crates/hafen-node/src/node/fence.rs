@@ -384,6 +384,8 @@ impl Node {
         let meant = self.run_that_is_over(&start, result);
         let was_here_anew = record.is_some_and(|record| record.incarnation != meant);
         let was_migrating = !self.replica.migrations_from(start.target).is_empty();
+        let claimed =
+            record.iter().flat_map(|record| record.status.claims.raised()).map(str::to_owned).collect();
         let down = self.replica.change(in_order).fence_ended(result, minimum, meant);
         let is_remote = !self.replica.hosts.contains_key(&start.target);
         self.local.mark_dirty();
@@ -392,6 +394,9 @@ impl Node {
             self.alert_fencing(&start, result);
         }
         let event = self.log_fence_result(&start, result);
+        if down.is_some() {
+            self.log.expect_recovery(claimed, event);
+        }
         if was_here_anew {
             self.log_because(events::fenced_before(&target), vec![event]);
         }
@@ -406,7 +411,8 @@ impl Node {
         self.requests.unsettled_quietly(position);
         // What was leaving the host is looked for at its target before it starts anywhere.
         // And what else the plan has for a remote node belongs to a session that is over.
-        if !as_planned || (was_migrating || is_remote) && down.is_some() {
+        if !as_planned || (was_migrating || is_remote || !self.guests_kept_off().is_empty()) && down.is_some()
+        {
             self.request_replan(position, Cause::of_event(format!("fencing of {target} ended"), event));
         }
         if down.is_some() && self.planner.cause.is_some() {

@@ -55,9 +55,20 @@ pub(super) struct Log {
     plan: Option<u64>,
     /// The ends of its fencings: starts waited for them.
     fenced: Vec<u64>,
+    /// The resources that a fencing has ended, with its entry. Their starts follow from it, whichever plan orders them.
+    to_recover: BTreeMap<String, u64>,
 }
 
 impl Log {
+    pub(super) fn expect_recovery(&mut self, resources: Vec<String>, fencing: u64) {
+        self.to_recover.extend(resources.into_iter().map(|resource| (resource, fencing)));
+    }
+
+    /// The cluster has settled, so a later start has another cause.
+    pub(super) fn settled(&mut self) {
+        self.to_recover.clear();
+    }
+
     fn begins(&mut self, id: &str, event: u64) {
         let oldest = self.count.saturating_sub(REMEMBERED);
         self.begun.retain(|_, event| *event > oldest);
@@ -134,7 +145,9 @@ impl Node {
     pub(super) fn log_result(&mut self, result: &OperationResult, host: &str) -> u64 {
         let key = &result.order.transition_key;
         let began = self.log.begun.remove(key).or_else(|| self.own_plan(key));
-        self.log_because(events::result(result, host), began.into_iter().collect())
+        let fencing =
+            self.log.to_recover.get(&result.order.resource).copied().filter(|_| result.order.task == "start");
+        self.log_because(events::result(result, host), began.into_iter().chain(fencing).collect())
     }
 
     pub(super) fn log_fence_start(&mut self, start: &FenceStart, by: &str) {

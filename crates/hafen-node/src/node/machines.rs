@@ -6,10 +6,11 @@ use hafen_protocol::HostId;
 use hafen_protocol::handover::is_kept_by;
 use hafen_protocol::message::Execute;
 use hafen_scheduler::{ActionKind, Plan, SHUTDOWN_ALL, score};
-use hafen_vm::{DEFINITION, virtual_machine, virtual_machines};
+use hafen_vm::{DEFINITION, virtual_machine};
 
 use super::Node;
 use super::handovers::planned_target;
+use super::in_flight::Operation;
 use crate::driver::Pacing;
 use crate::replica::{HostRecord, HostState};
 use crate::{events, history};
@@ -35,11 +36,22 @@ impl Node {
         (is_idle || self.is_settled()).then_some(wish)
     }
 
-    pub(super) fn pacing(&self) -> Pacing {
+    pub(super) fn pacing(&self, plan: &Plan, operations: &[Operation]) -> Pacing {
         let cib = self.replica.cib();
         let priority =
             |id: &str| cib.resource(id).and_then(|one| one.meta("priority")).and_then(score::parse);
-        let machines = virtual_machines(cib).into_iter().map(|vm| (priority(&vm.id).unwrap_or(0), vm.id));
+        let planned = plan.actions.iter().filter_map(|action| match &action.kind {
+            ActionKind::Resource { resource, task, .. } if task != "monitor" => Some(&resource.id),
+            _ => None,
+        });
+        let ids: BTreeSet<&String> = planned
+            .chain(operations.iter().map(|one| &one.subject))
+            .chain(self.planner.booting.keys())
+            .collect();
+        let machines = ids
+            .into_iter()
+            .filter_map(|id| virtual_machine(cib, id))
+            .map(|vm| (priority(&vm.id).unwrap_or(0), vm.id));
         Pacing {
             priorities: machines.map(|(priority, id)| (id, priority)).collect(),
             start_limit: cib.property("vm-start-limit").and_then(|limit| limit.parse().ok()).unwrap_or(0),

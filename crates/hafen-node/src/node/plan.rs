@@ -31,10 +31,12 @@ impl Node {
         self.step_lost_daemons();
         self.step_overdue_fencings();
         self.planner.may_plan = self.ready_to_plan();
+        if self.planner.may_plan || self.planner.ready_since.is_some() {
+            self.step_operator_fencings();
+        }
         if !self.planner.may_plan {
             return;
         }
-        self.step_operator_fencings();
         self.step_earlier_drivers();
         self.step_earlier_operations();
         self.step_driver();
@@ -161,6 +163,9 @@ impl Node {
         let Some(cause) = self.planner.cause.take() else { return };
         let (now, (cib, absences, plan)) = (self.now.epoch_seconds(), self.make_plan(&operations));
         self.mark_blocked_stops();
+        if self.clear_failures_that_stop(&plan) {
+            return;
+        }
         self.planner.overlap_at = None;
         self.planner.planned_around = operations.iter().map(|one| one.key.clone()).collect();
         self.planner.warnings = plan.warnings.clone();
@@ -205,7 +210,7 @@ impl Node {
         let properties = DriverSettings {
             transition: number,
             uuid: self.settings.transition_uuid.clone(),
-            pacing: self.pacing(),
+            pacing: self.pacing(&plan, &operations),
             ..properties::driver_settings(self.replica.cib())
         };
         self.planner.started_at_ms = self.now.monotonic_ms;

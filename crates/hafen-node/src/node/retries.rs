@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use hafen_protocol::HostId;
+use hafen_scheduler::{ActionKind, Plan};
 
 use super::Node;
 use crate::membership::Phase;
@@ -90,7 +91,8 @@ fn fail_counts(replica: &Replica) -> BTreeMap<&str, Vec<HostId>> {
     let mut found: BTreeMap<&str, Vec<HostId>> = BTreeMap::new();
     for site in replica.places().filter(|site| *site.state == HostState::Member) {
         let names = site.status.attributes.range::<str, _>((Bound::Included(PREFIX), Bound::Unbounded));
-        let counted = names.map_while(|(name, _)| name.strip_prefix(PREFIX)?.split('#').next());
+        let counted = names.map_while(|(name, _)| name.strip_prefix(PREFIX));
+        let counted = counted.filter_map(|name| Some(name.split_once('#')?.0));
         for resource in counted.filter(|id| replica.properties().retry_pauses_ms.contains_key(*id)) {
             let sites = found.entry(resource).or_default();
             sites.extend((sites.last() != Some(&site.id)).then_some(site.id));
@@ -140,12 +142,54 @@ impl Node {
             // A start that only waits for its turn must not be sent back to the first host.
             let is_planned = self.planner.driver.as_ref().is_some_and(|driver| driver.has_open("start", &id));
             if self.is_coordinator() && self.may_hand_over() && !is_planned {
-                self.log(events::failures_cleared(&id, state == State::Down));
+                let why = if state == State::Down {
+                    "so that it is started again"
+                } else {
+                    "because it has run for an hour"
+                };
+                self.log(events::failures_cleared(&id, why));
                 for site in sites {
                     self.clear_fail_count(site, &id, None);
                 }
             }
         }
+    }
+
+    /// The healthy resources that have failed elsewhere, with those hosts and remote nodes.
+    pub(super) fn failed_elsewhere(&self) -> BTreeMap<&str, Vec<HostId>> {
+        let mut counts = fail_counts(&self.replica);
+        counts.retain(|id, sites| {
+            sites
+                .retain(|site| self.replica.place(*site).is_some_and(|site| !site.status.claims.may_run(id)));
+            state_of(&self.replica, id, true) == State::Healthy && !sites.is_empty()
+        });
+        counts
+    }
+
+    /// Clears the old failures of each healthy resource for which a plan finds no host. A retry would do that, too, but only after
+    /// the stop. Returns whether there were any: their delivery then brings the next plan.
+    pub(super) fn clear_failures_that_stop(&mut self, plan: &Plan) -> bool {
+        if !self.may_hand_over() || self.stops_all() {
+            return false;
+        }
+        let has = |id: &str, wanted: &str| {
+            plan.actions.iter().any(|action| {
+                matches!(&action.kind, ActionKind::Resource { resource, task, .. } if resource.id == id && task == wanted)
+            })
+        };
+        let stopped = self
+            .failed_elsewhere()
+            .into_iter()
+            .filter(|(id, _)| has(id, "stop") && !has(id, "start") && !has(id, "migrate_to"));
+        let stopped: Vec<_> = stopped.map(|(id, sites)| (id.to_owned(), sites)).collect();
+        let mut has_cleared = false;
+        for (id, sites) in stopped {
+            self.log(events::failures_cleared(&id, "because no other host is left for it"));
+            for site in sites {
+                has_cleared |= self.clear_fail_count(site, &id, None);
+            }
+        }
+        has_cleared
     }
 
     pub(super) fn retries_timeout(&self) -> Option<u64> {

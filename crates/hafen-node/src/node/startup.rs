@@ -97,11 +97,7 @@ impl Node {
     /// Whether a host is missing that was shut down cleanly, and would be fenced when the wait ends.
     fn awaits_clean_host(&self) -> bool {
         let would_fence = self.fencing_enabled() && self.replica.properties().startup_fencing;
-        if !would_fence
-            || self.replica.seasoned
-            || self.local.was_seasoned()
-            || !self.planner.operator_fencings.is_empty()
-        {
+        if !would_fence || self.replica.seasoned || self.local.was_seasoned() {
             return false;
         }
         let mut records = self.store.clean_hosts().iter().filter_map(|host| self.replica.hosts.get(host));
@@ -121,7 +117,7 @@ impl Node {
         Some(match self.awaits_clean_host() {
             false => wait,
             true => format!(
-                "{wait} ({BOOT_TIMEOUT}), and then for its fencing. To fence all missing hosts now, run `hafen fence now {first}`"
+                "{wait} ({BOOT_TIMEOUT}), and then for its fencing. To fence {first} now, run `hafen fence now {first}`"
             ),
         })
     }

@@ -77,11 +77,16 @@ impl Absences {
         // The scheduler judges a migration by the times of later probes at both ends.
         let mut ends: BTreeMap<String, BTreeSet<&String>> = BTreeMap::new();
         for record in replica.hosts.values() {
+            // Both maps are sorted by ID, so one pass replaces a lookup for each history.
+            let mut steady = steady.iter().peekable();
             let (absent, others): (Vec<_>, Vec<_>) =
                 record.status.resources.iter().partition(|(id, history)| {
-                    record.state == HostState::Member
-                        && is_absent(history)
-                        && steady.get(id.as_str()) == Some(&agent(history))
+                    while steady.next_if(|(other, _)| **other < id.as_str()).is_some() {}
+                    steady.next_if(|(other, _)| **other == id.as_str()).is_some_and(|(_, configured)| {
+                        record.state == HostState::Member
+                            && is_absent(history)
+                            && *configured == agent(history)
+                    })
                 });
             parts.push((absent, others));
         }

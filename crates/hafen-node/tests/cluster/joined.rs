@@ -4,6 +4,7 @@ use hafen_protocol::HostId;
 use hafen_protocol::client::{Edit, Request};
 use hafen_protocol::sequencer::Input;
 
+use crate::recovery::fencings;
 use crate::world::World;
 use crate::{MACHINES, property, running_on, settled};
 
@@ -227,4 +228,55 @@ fn a_guest_whose_machine_has_failed_is_not_empty_before_the_stop_is_heard() {
     assert!(!ran(&world, "start", "vm1"), "{}", world.story());
     world.pass(120_000);
     assert!(ran(&world, "start", "vm1"), "{}", world.story());
+}
+
+#[test]
+fn a_guest_whose_stop_fails_everywhere_stays_off_after_two_fencings() {
+    let monitor =
+        r#"<operations><op id="machine-o" name="monitor" interval="10s"/></operations></primitive>"#;
+    let mut world = with(&GUEST.replace("</primitive>", monitor));
+    let xml = r#"<rsc_location id="off-1" rsc="machine" node="host1" score="-INFINITY"/>"#.to_owned();
+    change(&mut world, vec![Edit::Create { section: "constraints".into(), xml }]);
+    (1..=3).for_each(|host| world.agents.fail(host, "machine", "stop", 1));
+    for _ in 0..2 {
+        let host = running_on(&world, "machine")[0];
+        world.agents.on_remotes.clear();
+        world.monitor_finds(host, "machine_monitor_10000", 1);
+        world.pass(20_000);
+        world.boot(HostId(host));
+        world.pass(30_000);
+    }
+    let copies = ["machine", "vm1", "vm2"].map(|vm| running_on(&world, vm).len());
+    assert_eq!((fencings(&world), copies), (2, [0, 1, 1]), "{}", world.story());
+    let warnings = world.status(2).warnings;
+    assert!(warnings.iter().any(|line| line.starts_with("machine stays off")), "{warnings:?}");
+    world.ask(
+        2,
+        Request::Acknowledge { alarms_of: None, fencings_of: Some("*".into()), origin: "a test".into() },
+    );
+    world.until("it runs again", |world| running_on(world, "machine").len() == 1);
+}
+
+#[test]
+fn a_remote_node_is_not_fenced_for_a_stop_that_fails_everywhere() {
+    let mut world = with(REMOTE);
+    for host in 1..=3 {
+        for name in ["vm1", "vm1@far"] {
+            ["monitor", "stop"].iter().for_each(|task| world.agents.fail(host, name, task, 1));
+        }
+    }
+    world.ask(1, Request::Cleanup { resource: "vm1".to_owned(), host: None, failures: None });
+    world.pass(60_000);
+    assert_eq!(fencings(&world), 0, "{}", world.story());
+    let warnings = world.status(2).warnings;
+    assert!(
+        warnings.iter().any(|line| line.starts_with("vm1 is blocked on") && line.contains("far")),
+        "{warnings:?}"
+    );
+    assert_eq!(state(&mut world, 1), "online");
+    let next = running_on(&world, "far")[0] % 3 + 1;
+    crate::recovery::move_to(&mut world, "far", next);
+    world.pass(60_000);
+    assert_eq!((running_on(&world, "far"), fencings(&world)), (vec![next], 0), "{}", world.story());
+    assert_eq!(state(&mut world, 1), "online");
 }

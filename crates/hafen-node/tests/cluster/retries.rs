@@ -1,7 +1,7 @@
 //! A resource with `retry-pause` is started again after it has failed on all hosts.
 
 use hafen_protocol::HostId;
-use hafen_protocol::client::Edit;
+use hafen_protocol::client::{Edit, edited};
 
 use crate::recovery::{change, cluster, count, set_role};
 use crate::world::World;
@@ -113,4 +113,22 @@ fn a_retry_moves_nothing_healthy() {
     world.ran.clear();
     world.pass(600_000);
     assert!(count(&world, "start", "c") >= 5 && count(&world, "stop", "b") == 0, "{}", world.story());
+}
+
+#[test]
+fn a_healthy_vm_migrates_to_a_host_where_it_has_failed_if_no_other_is_left() {
+    let mut world = with_retries(r#"<rsc_location id="off-1" rsc="c" node="host1" score="-INFINITY"/>"#);
+    set_meta(&mut world, "allow-migrate", "true");
+    (0..3).for_each(|_| crash(&mut world));
+    assert_eq!(running_on(&world, "c"), [2]);
+    world.ran.clear();
+    let standby =
+        Edit::NodeAttribute { node: "host2".into(), name: "standby".into(), value: Some("on".into()) };
+    let before = crate::waiting::cib(&mut world);
+    let after = edited(&before, std::slice::from_ref(&standby)).expect("valid");
+    change(&mut world, standby);
+    world.until("c has moved", |world| running_on(world, "c") == [3]);
+    assert_eq!((count(&world, "migrate_to", "c"), count(&world, "start", "c")), (1, 0), "{}", world.story());
+    let effects = hafen_scheduler::preview(&before, &after, world.now().epoch_seconds()).consequences;
+    assert!(effects.iter().any(|one| one.subject == "c" && one.verb == "Migrate"), "{effects:?}");
 }

@@ -3,7 +3,7 @@
 use hafen_protocol::HostId;
 use hafen_protocol::client::Request;
 
-use crate::recovery::{cluster, fencings};
+use crate::recovery::{cluster, configuration, fencings};
 use crate::running_on;
 use crate::world::World;
 
@@ -52,6 +52,21 @@ fn the_wait_for_a_clean_host_ends_by_time_confirmation_or_fencing() {
 }
 
 #[test]
+fn fencing_one_missing_host_does_not_end_the_wait_for_another() {
+    let mut world = World::new(5, &configuration("").replace("host2 host3", "host2 host3 host4 host5"));
+    world.until("c runs", |world| running_on(world, "c") == [3]);
+    let mut world = restarted(world, &[5, 4]);
+    world.boot(HostId(3));
+    world.pass(30_000);
+    world.ask(2, Request::Fence { host: "host5".into(), action: "off".into(), origin: "a test".into() });
+    world.pass(60_000);
+    assert_eq!(fencings(&world), 1, "{}", world.story());
+    world.boot(HostId(4));
+    world.until("c runs", |world| running_on(world, "c") == [3]);
+    assert_eq!(fencings(&world), 1, "{}", world.story());
+}
+
+#[test]
 fn a_host_that_had_failed_is_not_waited_for() {
     let mut world = cluster("");
     world.power_off(HostId(3));
@@ -68,7 +83,7 @@ fn a_host_that_restores_quorum_is_not_fenced_before_its_daemon_joins() {
     }
     world.sequencer(hafen_protocol::sequencer::Input::HostUp(HostId(2)));
     world.until("there is quorum", |world| world.node(1).quorate());
-    world.pass(2_000);
+    world.pass(15_000);
     assert_eq!(fencings(&world), 1, "{}", world.story());
     world.pass(10_000);
     assert_eq!(fencings(&world), 2, "its daemon stays away: {}", world.story());

@@ -9,7 +9,7 @@ use crate::world::World;
 use crate::{property, running_on, settled};
 
 /// The CIB as a client gets it from host2, which does not coordinate.
-fn cib(world: &mut World) -> Cib {
+pub(crate) fn cib(world: &mut World) -> Cib {
     let request = world.ask(2, Request::Cib { status: true });
     let Some(Reply::Xml { xml }) = world.replies.remove(&request) else { panic!("no CIB") };
     Cib::parse(&xml).expect("a CIB")
@@ -105,4 +105,21 @@ fn the_pause_between_equal_plans_is_named() {
     world.pass(100_000);
     let waits = world.status(1).waiting_for.unwrap_or_default();
     assert!(waits.contains("pause") && waits.contains("start c on host3"), "{waits}");
+}
+
+#[test]
+fn every_host_logs_a_recovery_as_a_consequence_of_the_fencing() {
+    let mut world = cluster(r#"<rsc_order id="order" first="b" then="c"/>"#);
+    world.events.clear();
+    world.power_off(hafen_protocol::HostId(2));
+    world.until("b runs again", |world| running_on(world, "b").len() == 1 && settled(world, 1));
+    for host in ["host1", "host3"] {
+        let mut events = world.events.iter().filter(|event| event.host == host);
+        let fencing = events.find(|event| event.kind == "fence-result").expect("a fencing");
+        let start = events.find(|event| {
+            (event.kind.as_str(), event.operation.as_deref(), event.resource.as_deref())
+                == ("result", Some("start"), Some("b"))
+        });
+        assert_eq!(start.expect("a start").causes.last(), Some(&fencing.number), "on {host}");
+    }
 }

@@ -172,7 +172,7 @@ impl std::error::Error for Unknown {}
 /// The CIB has no such resource, or no such host.
 pub fn explain(cib: &Cib, now: u64, resource: &str, host: Option<&str>) -> Result<Explanation, Unknown> {
     let seconds = Seconds::try_from(now).unwrap_or(Seconds::MAX);
-    let (corrections, cib) = (corrections::read(cib), &*corrections::applied(cib));
+    let (corrections, cib) = (corrections::read(cib), &*corrections::applied(cib, seconds));
     let options = Options { explain: true, ..Options::default() };
     let (cluster, (roles, unconnected)) = run::decide_with(cib, seconds, options, |cluster| {
         // Planning changes the roles.

@@ -1,5 +1,7 @@
 //! The status section: what each node's history says about each resource.
 
+use std::ops::Bound;
+
 use hafen_cib::xml::Element;
 
 use super::blank::blank;
@@ -78,11 +80,24 @@ impl<'a> Cluster<'a> {
         if has_orphans {
             records(state).for_each(|record| self.link_former_container(record));
         }
-        for id in state.attribute(PROBED_ABSENT).into_iter().flat_map(str::split_ascii_whitespace) {
-            if let Some(resource) = self.by_id.get(id).copied() {
-                self.unpack_absence(resource, node);
-            }
+        for resource in self.resources_listed(state.attribute(PROBED_ABSENT).unwrap_or_default()) {
+            self.unpack_absence(resource, node);
         }
+    }
+
+    /// The resources in a list of IDs. It is usually sorted and nearly complete, so each one's successor is tried before a lookup.
+    fn resources_listed(&self, ids: &str) -> Vec<ResourceId> {
+        let from = |id: &str| self.by_id.range::<str, _>((Bound::Included(id), Bound::Unbounded));
+        let mut rest = from("");
+        let find = |id: &str| {
+            let is_it = |(known, _): &(&String, &ResourceId)| *known == id;
+            let found = rest.next().filter(is_it).or_else(|| {
+                rest = from(id);
+                rest.next().filter(is_it)
+            });
+            found.map(|(_, resource)| *resource)
+        };
+        ids.split_ascii_whitespace().filter_map(find).collect()
     }
 
     /// Has the effect of a history with one probe that found nothing.

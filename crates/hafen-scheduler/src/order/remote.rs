@@ -93,6 +93,7 @@ impl Cluster<'_> {
     fn order_on_remote_node(&mut self, action: ActionId, node: NodeIndex, connection: ResourceId) {
         let state = self.connection_state(node, connection);
         let task = self.kind_of_use(action);
+        let is_blocked = self.act(action).resource.is_some_and(|resource| self.rsc(resource).blocked);
         match (task, state) {
             (Task::Start | Task::Promote, Connection::Lost) => {
                 self.after_start_of(connection, action, FIRST_IMPLIES_THEN);
@@ -101,6 +102,8 @@ impl Cluster<'_> {
             (Task::Stop, Connection::Lost) => {
                 self.mark_unclean(node, "resources are active but connection is unrecoverable");
             }
+            // That stop never runs. Waiting for it would keep the connection from moving, and with it every start on the node.
+            (Task::Stop, Connection::Up) if is_blocked && self.node(node).link.is_managed => {}
             (Task::Stop, _)
                 if state == Connection::Up || self.rsc(connection).placing.next_role == Role::Stopped =>
             {
