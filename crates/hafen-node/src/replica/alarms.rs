@@ -272,10 +272,11 @@ impl Replica {
         self.cib().property_boolean("enable-startup-probes") && !constraints.any(confines)
     }
 
-    /// Whether a failure is on record that the host must not forget.
+    /// Whether a failure is on record that the host must not forget, because no restart has followed it.
     fn has_failed(&self, host: HostId, resource: &str) -> bool {
         let history = self.hosts.get(&host).and_then(|record| record.status.resources.get(resource));
-        history.is_some_and(|history| history::told_failure(history).is_some())
+        history
+            .is_some_and(|history| history::told_failure(history).is_some() && !history::is_healthy(history))
     }
 
     /// Whether each host of a doubt has looked.
