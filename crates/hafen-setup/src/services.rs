@@ -261,20 +261,20 @@ impl Services {
     /// # Errors
     /// When Corosync does not take it.
     pub fn reload_corosync(&self) -> Result<(), SetupError> {
-        let mut said = self.tool("corosync-cfgtool", &["-R"])?;
+        let mut output = self.tool("corosync-cfgtool", &["-R"])?;
         // Corosync refuses all requests while a ring forms, as it does right after a join.
         for _ in 0..RELOAD_RETRIES {
-            if said.status.success() || !summary(&said).contains("CS_ERR_TRY_AGAIN") {
+            if output.status.success() || !summary(&output).contains("CS_ERR_TRY_AGAIN") {
                 break;
             }
             std::thread::sleep(RELOAD_PAUSE);
-            said = self.tool("corosync-cfgtool", &["-R"])?;
+            output = self.tool("corosync-cfgtool", &["-R"])?;
         }
-        if said.status.success() {
+        if output.status.success() {
             return Ok(());
         }
         Err(SetupError::state(
-            format!("Corosync did not take the new configuration: {}", summary(&said)),
+            format!("Corosync did not take the new configuration: {}", summary(&output)),
             "Its log on each host says why: `journalctl -u corosync`. Correct /etc/corosync/corosync.conf, then run 'hafen files push'",
         ))
     }

@@ -271,6 +271,14 @@ impl World {
             Output::Copies(command) => self.copy_check_begins(from, command),
             Output::Exit { reason } => {
                 self.note(Some(from.host), format_args!("exits: {reason}"));
+                if self.hosts.get(&from.host).and_then(|host| host.node()).is_some_and(|node| !node.quorate())
+                {
+                    self.causes.record(
+                        from.host,
+                        self.now_us,
+                        "its daemon ended where no majority could hear it",
+                    );
+                }
                 self.exited(from);
             }
             Output::SaveInput { number, cib, absences, now } => {

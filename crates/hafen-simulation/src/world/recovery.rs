@@ -18,6 +18,7 @@ const SLOW_MS: Bounds = bounds(30_000, 150_000);
 const SLOW_CHANCE: u64 = 200;
 /// From the proof that a host is off to the first agent for each of its resources, in milliseconds.
 const RECOVERS_WITHIN_MS: u64 = 2_000;
+const STALL_POLL_MS: u64 = 10;
 
 /// The group of a member, or the resource itself.
 fn outermost(resource: &str) -> &str {
@@ -88,6 +89,10 @@ impl World {
         });
         if self.view_of(member.host) != Some(view) || !is_whole || !is_calm(node) {
             return;
+        }
+        // The network stalls for up to two seconds. It may hold the very order that is due.
+        if node.membership().unheard_orders > 0 {
+            return self.after_ms(STALL_POLL_MS, Happening::MustRecover(member, view, lost));
         }
         let plan = hafen_scheduler::schedule(&node.planning_cib(), self.now_of(member.host).epoch_seconds());
         let is_busy =

@@ -139,7 +139,7 @@ fn waiting_for_unrelated_operations_is_caught_by_recovers_in_time() {
     is_caught(
         Mutant::Node(Mistake::WaitForAll),
         &[Invariant::RecoversInTime],
-        Seed { kind: Kind::Slow, number: 7 },
+        Seed { kind: Kind::Slow, number: 11 },
     );
 }
 
