@@ -59,6 +59,8 @@ pub struct Daemon {
     pub since_parted: Option<Vec<String>>,
     /// The messages that the network has delivered to it in its view.
     pub delivered: Delivered,
+    /// The number of its own multicasts in this view that the network has yet to deliver to it.
+    pub undelivered: usize,
     /// When its last time-out was, in simulated microseconds.
     pub woken_us: u64,
     /// How many time-outs came before that in the same millisecond.
@@ -105,6 +107,7 @@ impl Daemon {
             term_was_open: false,
             since_parted: None,
             delivered: Delivered::default(),
+            undelivered: 0,
             woken_us: 0,
             wakes: 0,
             hangs: false,

@@ -248,7 +248,14 @@ impl World {
     fn carry_out(&mut self, from: MemberId, output: Output) {
         match output {
             Output::Bus(Transmission::ProceedWithout(hosts)) => self.proceed_without(from, hosts),
-            Output::Bus(transmission) => self.network(NetworkInput::Transmit { from, transmission }),
+            Output::Bus(transmission) => {
+                if let Some(daemon) =
+                    self.hosts.get_mut(&from.host).and_then(|host| host.daemon_mut(from.incarnation))
+                {
+                    daemon.undelivered += usize::from(matches!(transmission, Transmission::Multicast(_)));
+                }
+                self.network(NetworkInput::Transmit { from, transmission });
+            }
             Output::Storage { token, effect } => self.effect_begins(from, token, effect),
             Output::Remember(remembered) => {
                 if let Some(host) = self.hosts.get_mut(&from.host) {

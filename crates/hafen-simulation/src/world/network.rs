@@ -167,8 +167,11 @@ impl World {
             return;
         };
         match delivery {
-            Delivery::View(_) => daemon.delivered = Delivered::default(),
-            Delivery::Message { from, bytes } => daemon.delivered.add(from.host, bytes),
+            Delivery::View(_) => (daemon.delivered, daemon.undelivered) = (Delivered::default(), 0),
+            Delivery::Message { from, bytes } => {
+                daemon.delivered.add(from.host, bytes);
+                daemon.undelivered = daemon.undelivered.saturating_sub(usize::from(*from == to));
+            }
             _ => {}
         }
     }

@@ -91,7 +91,12 @@ impl World {
             return;
         }
         // The network stalls for up to two seconds. It may hold the very order that is due.
-        if node.membership().unheard_orders > 0 {
+        if self
+            .hosts
+            .get(&member.host)
+            .and_then(|host| host.daemon.as_ref())
+            .is_some_and(|daemon| daemon.undelivered > 0)
+        {
             return self.after_ms(STALL_POLL_MS, Happening::MustRecover(member, view, lost));
         }
         let plan = hafen_scheduler::schedule(&node.planning_cib(), self.now_of(member.host).epoch_seconds());
