@@ -426,6 +426,10 @@ impl Node {
         let by_device = result.outcome.as_ref().is_ok_and(|proof| *proof > ProofLevel::Human);
         let boot = Some(&start.target_boot).filter(|boot| by_device && !boot.is_empty());
         let record = self.replica.hosts.get(&start.target);
+        // The state may come from a member that has met no run of the target at all. Then no later one is known either.
+        if by_device && record.is_some_and(|record| record.incarnation.is_none()) {
+            return None;
+        }
         let in_its_boot = record
             .filter(|record| record.booted_as == record.incarnation && Some(&record.boot_id) == boot)
             .and_then(|record| record.incarnation);
