@@ -34,6 +34,16 @@ fn is_independent(node: &Node, resource: &str) -> bool {
     })
 }
 
+/// The resources that the scheduler would start now.
+fn planned_starts(node: &Node, now: u64) -> Vec<String> {
+    let actions = hafen_scheduler::schedule(&node.planning_cib(), now).actions.into_iter();
+    let starts = actions.filter_map(|action| match action.kind {
+        ActionKind::Resource { resource, task, .. } if task == "start" => Some(resource.id.clone()),
+        _ => None,
+    });
+    starts.collect()
+}
+
 impl World {
     /// Makes some stops and migrations slow.
     pub(super) fn slow_down(&mut self, order: &Execute, course: Course) -> Course {
@@ -73,7 +83,9 @@ impl World {
         {
             let busy: Vec<&str> =
                 node.replica().awaited_orders(true).map(|order| outermost(&order.resource)).collect();
-            self.to_recover.retain(|name, _| !busy.contains(&outermost(name)));
+            // A later change, such as the end of a standby, does not make a start late.
+            let starts = planned_starts(node, self.now_of(member.host).epoch_seconds());
+            self.to_recover.retain(|name, _| starts.contains(name) && !busy.contains(&outermost(name)));
             self.after_ms(RECOVERS_WITHIN_MS, Happening::MustRecover(member, view, host));
         }
     }
@@ -99,7 +111,7 @@ impl World {
         {
             return self.after_ms(STALL_POLL_MS, Happening::MustRecover(member, view, lost));
         }
-        let plan = hafen_scheduler::schedule(&node.planning_cib(), self.now_of(member.host).epoch_seconds());
+        let starts = planned_starts(node, self.now_of(member.host).epoch_seconds());
         let is_busy =
             |unit: &str| node.replica().awaited_orders(true).any(|one| outermost(&one.resource) == unit);
         // A start needs its probe, and a host that has just booted runs only so many at a time.
@@ -110,14 +122,9 @@ impl World {
                 });
             probing.any(|host| !host.status.resources.contains_key(id))
         };
-        let late = plan.actions.iter().find_map(|action| match &action.kind {
-            ActionKind::Resource { resource, task, .. } if task == "start" => {
-                let unit = outermost(&resource.id);
-                let is_due = self.to_recover.get(&resource.id) == Some(&lost);
-                (is_due && is_independent(node, unit) && !is_busy(unit) && !awaits_probe(&resource.id))
-                    .then(|| resource.id.clone())
-            }
-            _ => None,
+        let late = starts.into_iter().find(|id| {
+            let (unit, is_due) = (outermost(id), self.to_recover.get(id) == Some(&lost));
+            is_due && is_independent(node, unit) && !is_busy(unit) && !awaits_probe(id)
         });
         if let Some(resource) = late {
             let text = format!(
