@@ -15,7 +15,15 @@ impl Client {
     /// The fencings on record, the oldest first: of one host, or of all.
     pub fn fence_history(&mut self, host: Option<&str>) -> Result<Vec<FenceRecord>, ClientError> {
         match self.request(Request::FenceHistory { host: host.map(str::to_owned) })? {
-            Reply::FenceHistory { records } => Ok(records),
+            Reply::FenceHistory { records, .. } => Ok(records),
+            other => Err(self.unexpected(&other)),
+        }
+    }
+
+    /// How long ago a host was last proven off, on the daemon's monotonic clock. It is zero while the host is still off.
+    pub fn time_since_fencing(&mut self, host: &str) -> Result<Option<Duration>, ClientError> {
+        match self.request(Request::FenceHistory { host: Some(host.to_owned()) })? {
+            Reply::FenceHistory { fenced_ms_ago, .. } => Ok(fenced_ms_ago.map(Duration::from_millis)),
             other => Err(self.unexpected(&other)),
         }
     }

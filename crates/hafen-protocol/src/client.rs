@@ -325,6 +325,10 @@ pub enum Reply {
     FenceHistory {
         /// Those that are under way are among them.
         records: Vec<FenceRecord>,
+        /// For one host: nothing that ran there before this many milliseconds has survived. Unlike the records' times, it
+        /// depends on no wall clock.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        fenced_ms_ago: Option<u64>,
     },
     /// Transient attributes.
     Attributes {

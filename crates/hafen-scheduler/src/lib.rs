@@ -47,6 +47,7 @@ pub use fencing::{FencingFacts, fencing_facts};
 pub use forecast::{Fate, Forecast, Hindrance, ResourceForecast, forecast};
 pub use hash_order::hash_order;
 pub use input::failed_migrations::FAILED_MIGRATION;
+pub use input::failures::FAILED_AT;
 pub use input::rules::rule_holds_at;
 pub use input::status::PROBED_ABSENT;
 pub use ledger::{Change, Decision, Entry, Ledger, Measure, Reason};

@@ -156,7 +156,7 @@ fn answer(request: &Request, cib: &str, attributes: &mut Attributes) -> Reply {
         Request::TransitionInput { number: number @ (1 | 2) } => Reply::Xml { xml: input(*number) },
         Request::FenceHistory { host } => {
             let wanted = |record: &FenceRecord| host.as_ref().is_none_or(|host| *host == record.target);
-            Reply::FenceHistory { records: fencings().into_iter().filter(wanted).collect() }
+            Reply::FenceHistory { records: fencings().into_iter().filter(wanted).collect(), fenced_ms_ago: None }
         }
         Request::FenceDrill { host, .. } => {
             let check = |target: Option<&str>, succeeded| FenceCheck {

@@ -71,7 +71,7 @@ fn values(lab: &Lab) -> Vec<(String, Option<String>)> {
 
 fn no_host_was_fenced(lab: &Lab) {
     let reply = client(lab).request(Request::FenceHistory { host: None }).expect("an answer");
-    assert_eq!(reply, Reply::FenceHistory { records: Vec::new() });
+    assert_eq!(reply, Reply::FenceHistory { records: Vec::new(), fenced_ms_ago: None });
 }
 
 /// Cuts the LAN of the host that has the service, and mends it. The host that had it.

@@ -54,6 +54,7 @@ fn start(action: &str, text: &str) -> FenceStart {
         wall_ms: 0,
         transition_key: None,
         reason: None,
+        without_quorum: false,
     }
 }
 

@@ -90,6 +90,7 @@ impl Node {
         );
         all.extend(self.uncertain_resources());
         corrections::write(&mut cib, &all);
+        self.correct_failure_times(&mut cib);
         cib
     }
 }

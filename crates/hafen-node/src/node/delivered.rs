@@ -18,9 +18,6 @@ use crate::events::{self, Loss};
 use crate::history;
 use crate::replica::{HostState, Refusal};
 
-/// The clocks of two hosts may differ by so much, in milliseconds.
-pub(super) const CLOCKS_DIFFER_MS: u64 = 10_000;
-
 impl Node {
     /// Applies one message of the total order.
     pub(super) fn ordered(&mut self, in_order: InOrder, from: MemberId, position: u64, message: Message) {

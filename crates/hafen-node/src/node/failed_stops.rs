@@ -33,7 +33,7 @@ impl Node {
     fn fenced_too_often(&self) -> BTreeSet<&str> {
         repeated(self.replica.fence_history.iter().filter_map(|entry| {
             let Some(FenceReason::FailedStop(resource)) = &entry.start.reason else { return None };
-            let is_recent = self.now.wall_ms.saturating_sub(entry.start.wall_ms) < COUNTS_FOR_MS;
+            let is_recent = self.age_ms(entry.start.target, entry.start.wall_ms) < COUNTS_FOR_MS;
             (is_recent && entry.result.outcome.is_ok()).then_some(resource.as_str())
         }))
     }

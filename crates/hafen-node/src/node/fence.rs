@@ -7,7 +7,6 @@ use hafen_protocol::{HostId, Incarnation};
 use hafen_scheduler::FenceAction;
 
 use super::Node;
-use super::delivered::CLOCKS_DIFFER_MS;
 use super::fencing_report::words_of;
 use super::log::Cause;
 use super::plan::REPEAT_PAUSE_MAXIMUM_MS;
@@ -147,6 +146,7 @@ impl Node {
             timeout_ms: choice.timeout_ms,
             wall_ms: self.now.wall_ms,
             transition_key,
+            without_quorum: !self.quorate(),
         })))
     }
 
@@ -320,6 +320,7 @@ impl Node {
             wall_ms,
             transition_key: None,
             reason: None,
+            without_quorum: false,
         };
         if !self.multicast(&Message::FenceStart(Box::new(start))) {
             return false;
@@ -347,6 +348,9 @@ impl Node {
             self.local.expect_reset();
         }
         self.replica.change(in_order).fencings.insert(start.id.clone(), start.clone());
+        if self.replica.hosts.contains_key(&start.target) {
+            self.stopwatches.fencing_began(&start, self.now.monotonic_ms);
+        }
         if start.by != self.me() || start.levels.is_empty() {
             return;
         }
@@ -365,13 +369,8 @@ impl Node {
             return false;
         }
         // A host that is cut off still counts those of its old ring as near, until the next ring has formed.
-        let lost_before_ms = self.quorum_lost_at.map_or(0, |at| self.now.monotonic_ms.saturating_sub(at));
-        let me = self.me();
-        let is_own = start.id.starts_with(&format!("{}-{}-", me.host, me.incarnation.0));
-        // An order that is dropped without need is given again.
-        let clocks_differ_ms = if is_own { 0 } else { CLOCKS_DIFFER_MS };
-        let is_older = start.wall_ms < self.now.wall_ms.saturating_sub(lost_before_ms) + clocks_differ_ms;
-        is_older || !self.membership.in_ring(start.target)
+        // So only an order that was given without quorum counts. One that is dropped without need is given again.
+        !start.without_quorum || !self.membership.in_ring(start.target)
     }
 
     /// A fencing ended; a proof that is good enough frees what its target ran.
@@ -388,6 +387,8 @@ impl Node {
             record.iter().flat_map(|record| record.status.claims.raised()).map(str::to_owned).collect();
         let down = self.replica.change(in_order).fence_ended(result, minimum, meant);
         let is_remote = !self.replica.hosts.contains_key(&start.target);
+        let is_proof = start.action != "on" && result.outcome.as_ref().is_ok_and(|proof| *proof >= minimum);
+        self.stopwatches.fencing_ended(&start, is_proof);
         self.local.mark_dirty();
         let doer_is_gone = self.membership.view.as_ref().is_none_or(|view| !view.contains(start.by));
         if start.by == self.me() || doer_is_gone && self.is_coordinator() {

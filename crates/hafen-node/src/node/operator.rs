@@ -120,6 +120,7 @@ impl Node {
             wall_ms,
             transition_key: None,
             reason: None,
+            without_quorum: false,
         };
         let outcome = Ok(ProofLevel::Human);
         let result = FenceResult { id, outcome, device: None, tried: Vec::new(), took_ms: 0, wall_ms };
@@ -236,7 +237,8 @@ impl Node {
             ended.map(|entry| self.fence_record(&entry.start, Some(&entry.result))).collect();
         let under_way = self.replica.fencings.values().filter(|start| wanted(start));
         records.extend(under_way.map(|start| self.fence_record(start, None)));
-        self.reply(request, Reply::FenceHistory { records });
+        let fenced_ms_ago = host.and_then(|name| self.fenced_ms_ago(self.replica.host_by_name(name)?));
+        self.reply(request, Reply::FenceHistory { records, fenced_ms_ago });
     }
 
     fn fence_record(&self, start: &FenceStart, result: Option<&FenceResult>) -> FenceRecord {

@@ -12,7 +12,7 @@ use super::replicated::InOrder;
 use crate::driver::probe_of;
 use crate::history;
 use crate::properties::Remote;
-use crate::replica::{HostState, Standing};
+use crate::replica::{HostRecord, HostState, Standing};
 use crate::testing::Mistake;
 
 /// The pause before a connection that could not be made is tried again, unless it has a `reconnect_interval`, in milliseconds.
@@ -48,23 +48,24 @@ impl Node {
     /// How long the connection to a remote node is not tried yet, in milliseconds.
     fn reconnect_in_ms(&self, name: &str) -> Option<u64> {
         let connection = &self.replica.properties().remotes.get(name)?.connection;
-        let members = || self.replica.hosts.values().filter(|record| record.state == HostState::Member);
-        let failures =
-            members().filter_map(|record| history::last_failure(record.status.resources.get(name)?));
-        let failed: Vec<u64> = failures
-            .filter(|failure| failure.task == "start")
-            .map(|failure| failure.last_rc_change * 1000 + failure.exec_time_ms)
-            .collect();
-        let last_ms = failed.iter().max().copied();
-        let since_ms = match self.replica.standing(name) {
+        let members = || self.replica.hosts.iter().filter(|(_, record)| record.state == HostState::Member);
+        let failure_age_ms = |(host, record): (&HostId, &HostRecord)| {
+            let failure = history::last_failure(record.status.resources.get(name)?)?;
+            (failure.task == "start").then(|| self.age_ms(*host, failure.last_rc_change * 1000))
+        };
+        let failed: Vec<u64> = members().filter_map(failure_age_ms).collect();
+        let last_ms = failed.iter().min().copied();
+        let age_ms = match self.replica.standing(name) {
             _ if connection.machine.is_some() => None,
             Standing::Connected(..) => None,
-            Standing::Empty(Some(_), wall_ms) if connection.reconnect_ms > 0 => last_ms.max(Some(wall_ms)),
+            Standing::Empty(Some(_), wall_ms) if connection.reconnect_ms > 0 => {
+                last_ms.into_iter().chain([self.age_ms(HostId::of_remote(name), wall_ms)]).min()
+            }
             Standing::Empty(..) => last_ms,
             Standing::Doubted(_) => last_ms.filter(|_| failed.len() >= HOSTS_THAT_TRY.min(members().count())),
         }?;
         let pause_ms = if connection.reconnect_ms > 0 { connection.reconnect_ms } else { RECONNECT_PAUSE_MS };
-        pause_ms.checked_sub(self.now.wall_ms.abs_diff(since_ms)).filter(|left_ms| *left_ms > 0)
+        pause_ms.checked_sub(age_ms).filter(|left_ms| *left_ms > 0)
     }
 
     /// The connections that have just failed, and stay stopped. Otherwise each host would try in turn, and all other work would wait.

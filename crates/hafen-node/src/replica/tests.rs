@@ -169,6 +169,7 @@ fn fencing_of_host2(run: Option<u64>) -> FenceStart {
         wall_ms: 7,
         transition_key: None,
         reason: None,
+        without_quorum: false,
     }
 }
 

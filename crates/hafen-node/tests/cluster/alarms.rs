@@ -177,7 +177,7 @@ fn a_failed_fencing_is_no_trouble_any_more_when_the_host_is_back() {
     let request = world.ask(2, acknowledge(None, Some("host3")));
     world.until("an answer", |world| world.replies.contains_key(&request));
     let request = world.ask(1, Request::FenceHistory { host: None });
-    assert_eq!(world.replies[&request], Reply::FenceHistory { records: Vec::new() });
+    assert_eq!(world.replies[&request], Reply::FenceHistory { records: Vec::new(), fenced_ms_ago: None });
     assert!(!is_told(&mut world), "somebody has seen to it");
 }
 
@@ -192,7 +192,7 @@ fn a_fencing_that_nobody_can_do_ends_with_the_reason() {
     world.ask(1, Request::Fence { host, action, origin });
     world.pass(2_000);
     let request = world.ask(2, Request::FenceHistory { host: None });
-    let Reply::FenceHistory { records } = &world.replies[&request] else { panic!("no history") };
+    let Reply::FenceHistory { records, .. } = &world.replies[&request] else { panic!("no history") };
     let [record] = &records[..] else { panic!("{records:?}\n{}", world.story()) };
     assert_eq!((record.outcome, record.origin.as_deref()), (FenceOutcome::Failed, Some("bob")));
     assert!(

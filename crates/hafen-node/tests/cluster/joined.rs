@@ -8,13 +8,13 @@ use crate::recovery::fencings;
 use crate::world::World;
 use crate::{MACHINES, property, running_on, settled};
 
-const REMOTE: &str = r#"<primitive id="far" class="ocf" provider="pacemaker" type="remote">
+pub(crate) const REMOTE: &str = r#"<primitive id="far" class="ocf" provider="pacemaker" type="remote">
     <operations><op id="far-m" name="monitor" interval="10s"/></operations></primitive>"#;
 const GUEST: &str = r#"<primitive id="machine" class="ocf" provider="test" type="vm"><meta_attributes id="machine-m">
     <nvpair id="machine-r" name="remote-node" value="far"/></meta_attributes></primitive>"#;
 
 /// `vm1` runs on the node `far`. The fence device is for the hosts alone.
-fn with(connection: &str) -> World {
+pub(crate) fn with(connection: &str) -> World {
     let node = r#"<nodes><node id="remote-far" uname="far" type="remote"><instance_attributes id="far-i">
         <nvpair id="far-j" name="hafen-remote" value="00"/></instance_attributes></node></nodes>"#;
     let there = r#"</resources><constraints><rsc_location id="there" rsc="vm1" node="far" score="100"/>
@@ -54,7 +54,7 @@ fn restart_all_hosts(world: &mut World) {
 }
 
 /// The node stops answering, and its connection's monitor finds that.
-fn lose_node(world: &mut World) {
+pub(crate) fn lose_node(world: &mut World) {
     (1..=3).for_each(|host| world.agents.fail(host, "far", "start", 1));
     let holder = running_on(world, "far")[0];
     world.agents.fail(holder, "far", "monitor", 1);

@@ -4,6 +4,7 @@ mod access;
 mod alarms;
 mod attributes;
 mod bundles;
+mod clocks;
 mod crooked;
 mod events;
 mod failures;

@@ -17,7 +17,7 @@ fn proceed_without(host: &str) -> Request {
 fn history(world: &mut World, host: u32) -> Vec<FenceRecord> {
     let request = world.ask(host, Request::FenceHistory { host: None });
     match world.replies.remove(&request) {
-        Some(Reply::FenceHistory { records }) => records,
+        Some(Reply::FenceHistory { records, .. }) => records,
         other => panic!("{other:?}"),
     }
 }

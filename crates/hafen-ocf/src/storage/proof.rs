@@ -1,13 +1,14 @@
 //! `fence_hafen_dlm`: the DLM hands out the locks of a lost host only after this program has said that the host is fenced.
 //!
-//! dlm_controld calls it again and again, with `node=ID` and `fail_time=SECONDS` on standard input.
+//! dlm_controld calls it again and again, with `node=ID` and `fail_time=SECONDS` on standard input. A wrong proof would let two
+//! hosts write under one lock. So the decision compares only ages that this host's DLM and daemon have measured, and no wall clocks.
 
 use std::io::Read;
 use std::process::Command;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use hafen_client::{Client, SOCKET_PATH};
-use hafen_protocol::client::{FenceOutcome, FenceRecord, Request};
+use hafen_protocol::client::Request;
 use hafen_setup::disk;
 
 use crate::deadline::Deadline;
@@ -48,22 +49,29 @@ pub(crate) fn main() -> i32 {
     )
 }
 
-/// Whether a fencing has ended the run of the host that held the locks. One that an operator ordered may be over before the DLM notices.
-fn proves(record: &FenceRecord, joined_s: Option<u64>, failed_s: u64) -> bool {
-    let is_later = record.ended_ms.is_some_and(|ended| ended / 1000 >= failed_s)
-        || joined_s.is_some_and(|joined| record.began_ms / 1000 > joined);
-    record.outcome == FenceOutcome::Succeeded && record.action != "on" && is_later
+/// The time since a host joined the DLM, and since it failed there, in seconds.
+#[derive(Debug, PartialEq, Eq)]
+struct Ages {
+    joined_s: Option<u64>,
+    failed_s: Option<u64>,
 }
 
-/// How long ago a host joined the DLM, from `dlm_tool status`.
-fn member_for_s(status: &str, node: u64) -> Option<u64> {
-    let after =
-        |line: &str, word: &str| line.split(' ').skip_while(|one| *one != word).nth(1)?.parse::<u64>().ok();
-    let now = status.lines().find_map(|line| after(line.strip_prefix("daemon ")?, "now"))?;
-    now.checked_sub(
-        after(status.lines().find(|line| line.starts_with(&format!("node {node} ")))?, "add")
-            .filter(|added| *added > 0)?,
-    )
+impl Ages {
+    /// Reads `dlm_tool status`, whose times are on the monotonic clock.
+    fn of(status: &str, node: u64) -> Ages {
+        let field = |start: &str, name: &str| {
+            let line = status.lines().find(|line| line.starts_with(start))?;
+            line.split(' ').skip_while(|word| *word != name).nth(1)?.parse::<u64>().ok().filter(|at| *at > 0)
+        };
+        let age = |name| field("daemon ", "now")?.checked_sub(field(&format!("node {node} "), name)?);
+        Ages { joined_s: age("add"), failed_s: age("fail") }
+    }
+
+    /// Whether a fencing of this age has ended the run that held the locks. An operator's may be over before the DLM notices.
+    fn are_ended_by(&self, fenced_s: u64) -> bool {
+        fenced_s <= self.failed_s.unwrap_or(0)
+            || self.joined_s.is_some_and(|joined_s| fenced_s + 1 < joined_s)
+    }
 }
 
 fn proven() -> Result<(), Box<dyn std::error::Error>> {
@@ -77,18 +85,20 @@ fn proven() -> Result<(), Box<dyn std::error::Error>> {
     let mut client = Client::connect(SOCKET_PATH.as_ref(), TIMEOUT)?;
     let status = client.status()?;
     let host = status.hosts.iter().find(|host| u64::from(host.id) == node).ok_or("there is no such host")?;
-    let told =
+    let dlm =
         program::run(Command::new("dlm_tool").arg("status"), Deadline::after(TIMEOUT)).unwrap_or_default();
-    let now_s = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
-    let joined_s = member_for_s(&told, node).and_then(|age| now_s.checked_sub(age));
-    let records = client.fence_history(Some(&host.name))?;
-    if records.iter().any(|record| proves(record, joined_s, failed_s)) {
+    // In this order, a delay between the two only makes the fencing older.
+    let ages = Ages::of(&dlm, node);
+    if client.time_since_fencing(&host.name)?.is_some_and(|age| ages.are_ended_by(age.as_secs())) {
         return Ok(());
     }
     // The host has left Hafen in good order, or is still in it, and has left its locks behind.
+    let now_s = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
+    let is_recent = |ended_ms: u64| now_s.abs_diff(ended_ms / 1000) < PATIENCE_S;
     let is_tried =
-        records.iter().any(|record| record.ended_ms.is_none_or(|ended| ended / 1000 + PATIENCE_S > now_s));
-    if host.state != "unclean" && status.quorate && !is_tried && now_s > failed_s + PATIENCE_S {
+        client.fence_history(Some(&host.name))?.iter().any(|record| record.ended_ms.is_none_or(is_recent));
+    let waited_s = ages.failed_s.unwrap_or(now_s.saturating_sub(failed_s));
+    if host.state != "unclean" && status.quorate && !is_tried && waited_s > PATIENCE_S {
         client.done(Request::Fence {
             host: host.name.clone(),
             action: "reboot".to_owned(),
@@ -104,32 +114,22 @@ mod tests {
 
     #[test]
     fn only_a_fencing_of_the_run_that_held_the_locks_counts() {
-        let record = |began_s: u64, ended_s: u64, outcome| FenceRecord {
-            id: String::new(),
-            target: "host2".into(),
-            action: "reboot".into(),
-            origin: None,
-            cause: String::new(),
-            by: None,
-            tried: Vec::new(),
-            proof: None,
-            began_ms: began_s * 1000,
-            ended_ms: Some(ended_s * 1000),
-            outcome,
-            error: None,
-        };
-        let counts = |began_s, ended_s, outcome| proves(&record(began_s, ended_s, outcome), Some(100), 200);
-        assert!(counts(201, 205, FenceOutcome::Succeeded));
-        assert!(counts(190, 195, FenceOutcome::Succeeded), "ordered by an operator");
-        assert!(!counts(50, 55, FenceOutcome::Succeeded), "the host has joined since");
-        assert!(!counts(201, 205, FenceOutcome::Failed) && !counts(201, 205, FenceOutcome::TooWeak));
-        assert!(!proves(&record(190, 195, FenceOutcome::Succeeded), None, 200));
+        let ages = Ages { joined_s: Some(400), failed_s: Some(20) };
+        assert!(ages.are_ended_by(0) && ages.are_ended_by(15));
+        assert!(ages.are_ended_by(30), "ordered by an operator");
+        assert!(!ages.are_ended_by(400) && !ages.are_ended_by(450), "the host has joined since");
+        let never_joined = Ages { joined_s: None, failed_s: Some(20) };
+        assert!(never_joined.are_ended_by(15) && !never_joined.are_ended_by(30));
+        let unknown = Ages { joined_s: None, failed_s: None };
+        assert!(unknown.are_ended_by(0) && !unknown.are_ended_by(1), "only while the host is still off");
     }
 
     #[test]
-    fn the_age_of_a_member_is_read() {
+    fn the_ages_of_a_member_are_read() {
         let status = "cluster nodeid 1 quorate 1 ring seq 17 17\ndaemon now 500 fence_pid 0 \n\
             node 1 M add 90 rem 0 fail 0 fence 0 at 0 0\nnode 2 X add 100 rem 480 fail 480 fence 0 at 0 0\n";
-        assert_eq!((member_for_s(status, 2), member_for_s(status, 3)), (Some(400), None));
+        assert_eq!(Ages::of(status, 1), Ages { joined_s: Some(410), failed_s: None });
+        assert_eq!(Ages::of(status, 2), Ages { joined_s: Some(400), failed_s: Some(20) });
+        assert_eq!(Ages::of(status, 3), Ages { joined_s: None, failed_s: None });
     }
 }

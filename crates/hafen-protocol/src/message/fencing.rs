@@ -59,6 +59,9 @@ pub struct FenceStart {
     /// The kind of the cause, where a decision depends on it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<FenceReason>,
+    /// Whether the coordinator knew that it had no quorum.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub without_quorum: bool,
 }
 
 /// Why the cluster fences a host.

@@ -71,9 +71,8 @@ impl<'a> Cluster<'a> {
         }
         let counts = self.fail_count(resource, node, true).count > 0;
         let timeout = self.rsc(resource).failure_timeout_seconds;
-        let is_fresh = |known: &Record<'a>| {
-            counts || timeout == 0 || self.now < known.last_change.saturating_add(timeout)
-        };
+        let is_fresh =
+            |known: &Record<'a>| counts || timeout == 0 || !self.is_past_timeout(resource, node, known);
         let mut records = record::sorted(history).into_iter().filter(is_fresh);
         if records.any(|failure| self.failed_with_other_parameters(resource, node, &failure)) {
             self.forget_failures(resource, node);

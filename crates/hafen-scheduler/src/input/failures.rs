@@ -11,12 +11,31 @@ use crate::model::{Cluster, NodeFacts, NodeIndex, Operation, ResourceId, Variant
 use crate::order::relation::FIRST_IMPLIES_THEN;
 use crate::score;
 
+/// The prefix of a node attribute like `last-failure-`, with the same failure's time on the scheduler's clock. A cluster adds it to
+/// its input when the clocks differ, so that `failure-timeout` counts from the true time.
+pub const FAILED_AT: &str = "#failed-at-";
+
 /// What a node's attributes say about failures of operations of one resource.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Failures {
     pub count: i32,
     /// The latest, in seconds since 1970; 0 when unknown.
     pub last: i64,
+    /// The same on the scheduler's clock, if that differs.
+    corrected_last: Option<i64>,
+}
+
+impl Failures {
+    fn add(&mut self, part: &Failures) {
+        self.count = score::add(self.count, part.count);
+        self.last = self.last.max(part.last);
+        self.corrected_last = self.corrected_last.max(part.corrected_last);
+    }
+
+    /// How far the recorded times are ahead of the scheduler's clock, in seconds.
+    fn clock_offset(&self) -> i64 {
+        self.corrected_last.map_or(0, |corrected| self.last.saturating_sub(corrected))
+    }
 }
 
 /// The failures that a node's attributes (`fail-count-RESOURCE#TASK_INTERVAL`) record, by resource; instances of anonymous
@@ -34,6 +53,9 @@ impl NodeFacts {
             } else if let Some(name) = attribute.strip_prefix("last-failure-").and_then(failed) {
                 let known = self.failures.entry(name.to_owned()).or_default();
                 known.last = known.last.max(score::leading_integer(value).unwrap_or(0));
+            } else if let Some(name) = attribute.strip_prefix(FAILED_AT).and_then(failed) {
+                let known = self.failures.entry(name.to_owned()).or_default();
+                known.corrected_last = known.corrected_last.max(score::leading_integer(value));
             }
         }
     }
@@ -60,8 +82,7 @@ impl<'a> Cluster<'a> {
             failures.range(numbered.clone()..).take_while(|(subject, _)| subject.starts_with(&numbered));
         for (subject, part) in instances {
             if base_name(subject) == base {
-                sum.count = score::add(sum.count, part.count);
-                sum.last = sum.last.max(part.last);
+                sum.add(part);
             }
         }
         sum
@@ -77,8 +98,7 @@ impl<'a> Cluster<'a> {
         };
         let mut sum = Failures::default();
         for (_, part) in self.node(node).failures.iter().filter(|(subject, _)| fits(subject)) {
-            sum.count = score::add(sum.count, part.count);
-            sum.last = sum.last.max(part.last);
+            sum.add(part);
         }
         sum
     }
@@ -98,7 +118,7 @@ impl<'a> Cluster<'a> {
             && found.count > 0
             && found.last > 0
             && timeout > 0
-            && self.now > found.last.saturating_add(timeout)
+            && self.now.saturating_add(found.clock_offset()) > found.last.saturating_add(timeout)
         {
             found.count = 0;
         }
@@ -108,7 +128,13 @@ impl<'a> Cluster<'a> {
         found
     }
 
-    /// The same, with the failures of what runs inside of it. A bundle's container does not answer for its connection.
+    /// Whether `failure-timeout` has passed since a record of a primitive on a node.
+    pub(crate) fn is_past_timeout(&self, resource: ResourceId, node: NodeIndex, record: &Record<'a>) -> bool {
+        let now = self.now.saturating_add(self.recorded_failures(resource, node).clock_offset());
+        now >= record.last_change.saturating_add(self.rsc(resource).failure_timeout_seconds)
+    }
+
+    /// The same as `fail_count`, with the failures of what runs inside of it. A bundle's container does not answer for its connection.
     fn fail_count_with_fillers(&mut self, resource: ResourceId, node: NodeIndex) -> i32 {
         let mut count = self.fail_count(resource, node, true).count;
         if self.rsc(resource).bundle.is_some() {
@@ -151,11 +177,12 @@ impl<'a> Cluster<'a> {
         let timeout = self.rsc(resource).failure_timeout_seconds;
         let (mut expired, mut unexpired_count) = (false, 0);
         if timeout > 0 && record.last_change >= 0 {
-            expired = self.now >= record.last_change.saturating_add(timeout)
+            expired = self.is_past_timeout(resource, node, record)
                 && !self.awaits_fencing_to_reconnect(resource, record);
             let failures = self.fail_count(resource, node, true);
             unexpired_count = failures.count;
-            let due = failures.last.saturating_add(timeout).saturating_add(1);
+            let due =
+                failures.corrected_last.unwrap_or(failures.last).saturating_add(timeout).saturating_add(1);
             if failures.count > 0 && self.now < due {
                 self.input.0.next_change.note(self.now, due);
             }

@@ -38,7 +38,7 @@ fn serve(stream: &UnixStream, trigger: &Path) -> std::io::Result<()> {
         let reply = match body {
             Request::Status => Reply::Status(Box::new(status(changes(trigger) % 2 == 1))),
             Request::Cib { .. } => Reply::Xml { xml: cib.clone() },
-            Request::FenceHistory { .. } => Reply::FenceHistory { records: Vec::new() },
+            Request::FenceHistory { .. } => Reply::FenceHistory { records: Vec::new(), fenced_ms_ago: None },
             Request::Events { .. } => return follow(stream, number, trigger),
             _ => Reply::Host { name: "host1".to_owned(), id: 1, cluster: "roadstead".to_owned() },
         };
