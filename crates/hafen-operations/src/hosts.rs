@@ -152,6 +152,17 @@ impl Cluster {
         self.tell_all_hosts(Some(if power_off { POWER_OFF } else { "stop" }))
     }
 
+    /// The hosts that run unmanaged resources, with those. A shutdown of all hosts leaves them running.
+    pub fn unmanaged_by_host(&mut self) -> Result<Vec<(String, Vec<String>)>, Failure> {
+        let cib = self.cib(true)?;
+        let hosts = self.running()?.status()?.hosts.into_iter().filter(|host| host.is_member());
+        let all = hosts.map(|host| {
+            let resources = hafen_scheduler::unmanaged_on(&cib, crate::cluster::now(), &host.name);
+            (host.name, resources)
+        });
+        Ok(all.filter(|(_, resources)| !resources.is_empty()).collect())
+    }
+
     /// Waits until the daemon has ended. Each stop has its own timeout.
     pub fn await_shutdown(&mut self) -> Result<(), Failure> {
         let _waiting = hafen_client::Waiting::new("all resources to stop");

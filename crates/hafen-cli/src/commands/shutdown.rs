@@ -16,14 +16,23 @@ pub(super) fn all(connection: &Connection, power_off: bool, yes: bool) -> anyhow
     }
     let mut cluster = cluster(target::connect(connection)?, manner(yes, &[]), "shutdown --all");
     let then = if power_off { "power off all hosts" } else { "stop Hafen on all hosts" };
+    // A UPS may be running out, so a failure to warn must not prevent the shutdown.
+    let unmanaged = cluster.unmanaged_by_host().unwrap_or_default();
+    for (host, resources) in &unmanaged {
+        eprintln!(
+            "warning: {host} stays on and keeps running {}, which the cluster does not manage now. Stop that there yourself",
+            names(resources)
+        );
+    }
     agree(yes, &format!("Shut down all virtual machines and resources, and {then}?"))?;
     let missed = cluster.shut_down_all(power_off)?;
     if !missed.is_empty() {
         eprintln!("warning: not in the cluster now, and not shut down: {}", names(&missed));
     }
-    outln!("Everything is shutting down. `hafen shutdown --cancel` takes that back.");
+    let everything = if unmanaged.is_empty() { "Everything" } else { "Everything else" };
+    outln!("{everything} is shutting down. `hafen shutdown --cancel` takes that back.");
     cluster.await_shutdown()?;
-    outln!("Everything has stopped, and this host has left the cluster.");
+    outln!("{everything} has stopped, and this host has left the cluster.");
     Ok(ExitCode::SUCCESS)
 }
 

@@ -7,6 +7,7 @@ mod members;
 mod releases;
 mod remote;
 mod restarts;
+mod shutdown;
 
 use std::time::{Duration, Instant};
 
