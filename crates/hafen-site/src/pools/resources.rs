@@ -213,5 +213,22 @@ pub fn configure(site: &Site, cib: &mut Cib) -> Result<(), String> {
             statements(cib, &format!("order {id}-after-initiator Mandatory: {INITIATOR} {clone}"))?;
         }
     }
+    wait_for_nfs(cib);
     san::keep_off(site, cib)
+}
+
+/// Makes the cluster ignore failed monitors of the NFS pools, unless the user has set `on-fail`. They hang on all hosts while the server is
+/// away. A recovery would stop VMs that can wait for it, and its unmount would hang, too, and have the hosts fenced.
+fn wait_for_nfs(cib: &mut Cib) {
+    let is_nfs_pool = |one: &Resource<'_>| {
+        one.instance_attribute("fstype") == Some("nfs")
+            && top(*one).element().attribute("description") == Some(MARK)
+    };
+    let operations = cib.primitives().filter(is_nfs_pool).filter_map(|one| one.element().child("operations"));
+    let monitors: Vec<_> = operations
+        .flat_map(|all| all.children_named("op"))
+        .filter(|op| op.attribute("name") == Some("monitor") && op.attribute("on-fail").is_none())
+        .map(|op| op.node())
+        .collect();
+    monitors.into_iter().for_each(|op| cib.document_mut().set_attribute(op, "on-fail", "ignore"));
 }

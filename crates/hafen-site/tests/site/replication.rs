@@ -138,6 +138,34 @@ fn the_other_hosts_wait_for_the_san_and_are_not_restarted_when_it_moves() {
 }
 
 #[test]
+fn nothing_is_stopped_while_an_nfs_server_is_away() {
+    let site =
+        site("[pool.images]\ntype = \"directory\"\npath = \"/srv/images\"\nnfs = \"10.0.0.13:/export\"\n");
+    let online = r#"<status><node_state id="1" uname="host1" in_ccm="true" crmd="online" join="member" expected="member"/>
+        <node_state id="2" uname="host2" in_ccm="true" crmd="online" join="member" expected="member"/></status>"#;
+    let xml = cib().to_xml().replace("<status/>", online).replace("<cib ", r#"<cib have-quorum="1" "#);
+    let mut cib = Cib::parse(&xml).expect("a CIB");
+    pools::configure(&site, &mut cib).expect("added");
+    let stops_after_timeouts = |cib: &Cib| {
+        let mut cib = carried_out(cib, NOW, 9);
+        let all = cib.document().root().descendants();
+        let monitors = all.filter(|one| one.attribute("operation_key") == Some("pool-images_monitor_30000"));
+        let monitors: Vec<_> = monitors.map(|one| one.node()).collect();
+        assert_eq!(monitors.len(), 2);
+        for monitor in monitors {
+            cib.document_mut().set_attribute(monitor, "rc-code", "1");
+            cib.document_mut().set_attribute(monitor, "op-status", "2");
+        }
+        hafen_scheduler::schedule(&cib, NOW).actions.iter().any(|action| action.task() == "stop")
+    };
+    assert!(!stops_after_timeouts(&cib));
+    let mut released = Cib::parse(&cib.to_xml().replace(r#" on-fail="ignore""#, "")).expect("a CIB");
+    assert!(stops_after_timeouts(&released));
+    pools::configure(&site, &mut released).expect("updated");
+    assert!(!stops_after_timeouts(&released));
+}
+
+#[test]
 fn mistakes_of_a_san_are_named() {
     for (old, new, told) in [
         ("12, role = \"san\"", "12", "a SAN has two hosts, not 1"),
