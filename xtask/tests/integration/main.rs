@@ -6,3 +6,4 @@ mod common;
 mod hygiene;
 mod json;
 mod scripts;
+mod units;
