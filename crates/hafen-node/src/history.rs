@@ -132,6 +132,7 @@ pub fn record_result(
         take_as_stopped(history, &order.resource);
     }
     if !failed {
+        failures::end_degraded(history, order);
         tidy_after_success(history, order);
     } else if order.task == "migrate_from" {
         // What was known before is over. Kept, it would count again once the failure has expired, and nobody would look whether the

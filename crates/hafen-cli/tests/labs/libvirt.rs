@@ -9,6 +9,7 @@ mod guests;
 mod leases;
 mod life;
 mod recovery;
+mod storage;
 
 use hafen_sys::Signal;
 
@@ -35,6 +36,16 @@ fn full_a_copy_started_by_hand_is_only_reported_in_maintenance() {
 #[test]
 fn full_a_running_guest_is_found_without_its_file_and_under_two_names() {
     foreign::is_found_without_its_file();
+}
+
+#[test]
+fn a_vm_on_full_storage_waits_for_space() {
+    storage::waits_for_space();
+}
+
+#[test]
+fn a_start_waits_for_the_lock_of_an_image() {
+    storage::waits_for_a_lock();
 }
 
 #[test]
@@ -65,6 +76,11 @@ fn full_figures_of_pause_and_recovery() {
 #[test]
 fn full_figures_of_monitors() {
     figures::cost_of_monitors();
+}
+
+#[test]
+fn full_figures_of_listing() {
+    figures::cost_of_listing();
 }
 
 #[test]

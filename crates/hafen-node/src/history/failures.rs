@@ -1,11 +1,24 @@
 //! Failure counts.
 
-use hafen_protocol::message::{HostStatus, OperationResult};
+use hafen_protocol::message::{Execute, HostStatus, OperationResult, ResourceHistory};
 
-use super::{RC_DEGRADED, RC_DEGRADED_PROMOTED, STATUS_DONE};
+use super::{RC_DEGRADED, RC_DEGRADED_PROMOTED, STATUS_DONE, last_failure_id};
 
 /// What a failure count of `INFINITY` stands for.
 const INFINITY: u64 = 1_000_000;
+
+fn is_degraded(op_status: i32, rc: i32) -> bool {
+    op_status == STATUS_DONE && matches!(rc, RC_DEGRADED | RC_DEGRADED_PROMOTED)
+}
+
+/// Drops a monitor's report that its resource is degraded, after the same monitor has succeeded. It describes a state, and that is over.
+pub(super) fn end_degraded(history: &mut ResourceHistory, order: &Execute) {
+    let id = last_failure_id(&order.resource);
+    let record = history.operations.get(&id).filter(|record| record.operation_key == order.operation_key);
+    if order.interval_ms > 0 && record.is_some_and(|record| is_degraded(record.op_status, record.rc)) {
+        history.operations.remove(&id);
+    }
+}
 
 /// Raises the failure count of the operation. Probes only look, and what they find is no failure of the host's doing.
 pub(super) fn count_failure(
@@ -16,9 +29,7 @@ pub(super) fn count_failure(
 ) -> Option<String> {
     let order = &result.order;
     let is_probe = order.task == "monitor" && order.interval_ms == 0;
-    let is_degraded =
-        result.op_status == STATUS_DONE && matches!(result.rc, RC_DEGRADED | RC_DEGRADED_PROMOTED);
-    if is_probe || is_degraded {
+    if is_probe || is_degraded(result.op_status, result.rc) {
         return None;
     }
     let operation = format!("{}#{}_{}", order.resource, order.task, order.interval_ms);

@@ -109,6 +109,21 @@ fn a_crash_and_a_move_do_not_wait_for_an_unrelated_stop() {
 }
 
 #[test]
+fn a_degraded_resource_keeps_running_and_is_reported_while_that_lasts() {
+    let mut world = cluster("");
+    for (rc, reports) in [(190, 1), (0, 0), (190, 1), (0, 0)] {
+        world.monitor_finds(3, "c_monitor_10000", rc);
+        world.pass(3_000);
+        assert_eq!(
+            (world.status(1).failures.len(), count(&world, "stop", "c")),
+            (reports, 0),
+            "{}",
+            world.story()
+        );
+    }
+}
+
+#[test]
 fn what_is_ordered_after_a_busy_resource_waits_for_it() {
     let mut world = cluster(r#"<rsc_order id="order" first="b" then="c"/>"#);
     stop_slowly(&mut world);

@@ -34,6 +34,7 @@ const HAS_MANAGED_SAVE_IMAGE: u32 = 183;
 const COUNT_SNAPSHOTS: u32 = 187;
 const GET_STATE: u32 = 212;
 const UNDEFINE_FLAGS: u32 = 231;
+const GET_DISK_ERRORS: u32 = 263;
 const SET_METADATA: u32 = 264;
 const GET_METADATA: u32 = 265;
 const LIST_ALL: u32 = 273;
@@ -46,6 +47,9 @@ const ERROR_NOT_RUNNING: u32 = 55;
 const ERROR_NO_METADATA: u32 = 80;
 pub(super) const ERROR_MIGRATE_UNSAFE: u32 = 81;
 
+/// The most that the protocol allows.
+const DISK_ERRORS_MAXIMUM: u32 = 256;
+const DISK_NO_SPACE: u32 = 2;
 const POLKIT: u32 = 2;
 const START_PAUSED: u32 = 1;
 const METADATA_ELEMENT: u32 = 2;
@@ -230,6 +234,20 @@ impl Client {
         let (_elapsed, _remaining, _total, processed) =
             (reply.long()?, reply.long()?, reply.long()?, reply.long()?);
         Ok((kind != 0).then_some(processed))
+    }
+
+    /// The disks (`vda`) whose last error was a lack of space, and whether any disk has another error.
+    pub(super) fn disk_errors(&mut self, domain: &Domain) -> Result<(Vec<String>, bool), CallError> {
+        let mut reply =
+            self.0.call(GET_DISK_ERRORS, domain.arguments().number(DISK_ERRORS_MAXIMUM).number(0))?;
+        let (mut full, mut has_other) = (Vec::new(), false);
+        for _ in 0..reply.number()? {
+            match (reply.text()?, reply.number()?) {
+                (disk, DISK_NO_SPACE) => full.push(disk),
+                (_, error) => has_other |= error != 0,
+            }
+        }
+        Ok((full, has_other))
     }
 
     pub(super) fn abort_job(&mut self, domain: &Domain) -> Result<(), CallError> {

@@ -4,10 +4,12 @@ use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
+use super::client::{Client, Domain};
 use super::guest::{Guest, Sight};
 use super::identity::{Definition, Identity};
 use super::parameters::Driver;
 use super::state::{Presence, State};
+use super::wire::CallError;
 use super::{naming, qemu, xen};
 use crate::deadline::Deadline;
 use crate::operation::stored_definition;
@@ -16,8 +18,14 @@ use crate::program;
 
 /// A guest that still boots misses the power button, so it is pressed again after this time.
 const BUTTON_INTERVAL: Duration = Duration::from_secs(5);
-/// The part of a stop's timeout that is kept for powering off; at most half of it.
+/// The part of a stop's timeout that is kept for powering a small VM off.
 const FORCE_RESERVE: Duration = Duration::from_secs(30);
+/// The kernel frees at least this much of a killed process's memory in a second, in bytes.
+const FREED_PER_SECOND: u64 = 4 << 30;
+/// A stop gives up this long before its timeout at most, to report why.
+const REPORT_RESERVE: Duration = Duration::from_secs(5);
+/// The pause between two tries to start a VM whose image is locked.
+const LOCK_INTERVAL: Duration = Duration::from_secs(3);
 const SCRIPT_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) fn start(guest: &mut Guest) -> Result<(), AgentError> {
@@ -37,7 +45,7 @@ pub(super) fn start(guest: &mut Guest) -> Result<(), AgentError> {
         let (mut client, _) = sight.libvirt.map_err(AgentError::generic)?;
         // Paused: a libvirtd that hangs may create it after the cluster has started it elsewhere.
         let xml = hafen_vm::keeping_tpm_state(&definition.xml).unwrap_or(definition.xml);
-        let domain = client.until(guest.deadline).create_paused(&xml)?;
+        let domain = create_when_unlocked(guest, &mut client, &xml)?;
         guest.note(&domain);
         client.disable_autostart(&domain)?;
         // The file may have been saved during a migration.
@@ -52,6 +60,30 @@ pub(super) fn start(guest: &mut Guest) -> Result<(), AgentError> {
     }
 }
 
+/// An NFS server keeps a dead host's locks until its lease ends, by default 90 s. That is longer than a failover, and the same on all hosts.
+fn create_when_unlocked(guest: &Guest, client: &mut Client, xml: &str) -> Result<Domain, AgentError> {
+    loop {
+        match client.until(guest.deadline).create_paused(xml) {
+            Err(CallError::Refused { text, .. }) if is_locked(&text) => {
+                if guest.deadline.left() < 2 * LOCK_INTERVAL + guest.operation.timeout / 10 {
+                    return Err(AgentError::generic(format!(
+                        "an image is still locked by another process or host: {text}"
+                    )));
+                }
+                thread::sleep(LOCK_INTERVAL);
+            }
+            outcome => return Ok(outcome?),
+        }
+    }
+}
+
+/// Whether an error is about one of QEMU's or virtlockd's locks. libvirt has no code for the first.
+fn is_locked(error: &str) -> bool {
+    ["Is another process using the image", "Failed to lock byte", "resource busy: Lockspace resource"]
+        .iter()
+        .any(|words| error.contains(words))
+}
+
 fn run_scripts(guest: &Guest) -> Result<(), AgentError> {
     guest.parameters.monitor_scripts.iter().try_for_each(|script| {
         let ran = program::run(&mut Command::new(script), guest.deadline);
@@ -59,9 +91,19 @@ fn run_scripts(guest: &Guest) -> Result<(), AgentError> {
     })
 }
 
-pub(super) fn stop(guest: &Guest) -> Result<(), AgentError> {
+/// How long before a stop's timeout the VM is powered off, and how long before it the agent gives up. A failed stop fences the host, so
+/// the time between the two must be enough to end a process with this much memory.
+fn stop_reserves(timeout: Duration, resident_bytes: u64) -> (Duration, Duration) {
+    let force = FORCE_RESERVE + Duration::from_secs(resident_bytes / FREED_PER_SECOND);
+    (force.min(timeout / 2), REPORT_RESERVE.min(timeout / 10))
+}
+
+pub(super) fn stop(guest: &mut Guest) -> Result<(), AgentError> {
     let timeout = guest.operation.timeout;
-    let latest = Deadline::after(timeout - FORCE_RESERVE.min(timeout / 2));
+    let left = guest.deadline.left() + (timeout - guest.operation.own_limit());
+    let (force, report) = stop_reserves(timeout, qemu::resident_bytes(&guest.identity));
+    let latest = Deadline::after(left.saturating_sub(force));
+    guest.deadline = Deadline::after(left.saturating_sub(report));
     let mut sight = guest.look()?;
     let patience = latest.at_most(guest.parameters.shutdown_timeout.unwrap_or(timeout));
     if sight.state == State::Running
@@ -131,8 +173,47 @@ pub(super) fn monitor(guest: &Guest, is_probe: bool) -> Result<OcfCode, AgentErr
             return Err(AgentError::generic("a broken migration left a paused copy here"));
         }
         (_, State::Broken(why)) => return Err(AgentError::generic(why)),
+        (_, State::PausedByIoError) => return Err(after_io_error(guest, &mut sight, is_probe)),
         (_, State::Running) if !is_probe => run_scripts(guest)?,
         _ => {}
     }
     sight.libvirt.map(|_| OcfCode::Success).map_err(|why| degraded(format!("the VM runs, but {why}")))
+}
+
+/// Full storage is as full after a restart and on other hosts, and powering off would lose the unwritten data. So the VM is resumed, and
+/// QEMU pauses it again until there is space. Another error may be this host's alone, and is a failure.
+fn after_io_error(guest: &Guest, sight: &mut Sight, is_probe: bool) -> AgentError {
+    let degraded = |reason| AgentError::new(OcfCode::Degraded, reason);
+    let resume_if_full = |(client, domain): (&mut Client, &Domain)| {
+        let (full, has_other) = client.until(guest.soon()).disk_errors(domain)?;
+        if has_other {
+            return Ok(AgentError::generic("it is paused by an I/O error: check its storage"));
+        }
+        if !is_probe && let Err(error) = client.resume(domain) {
+            eprintln!("WARNING: cannot resume {}: {error}", domain.name);
+        }
+        let disks = full.join(", ");
+        Ok(degraded(format!(
+            "the VM is paused because its storage is full ({disks}). It continues when there is space"
+        )))
+    };
+    let outcome: Result<_, AgentError> = sight.domain().and_then(resume_if_full);
+    outcome.unwrap_or_else(|error| {
+        degraded(format!("the VM is paused by an unknown I/O error: {}", error.reason))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stop_leaves_time_for_powering_off() {
+        let time_s = |timeout_s, gib: u64| {
+            let (force, report) = stop_reserves(Duration::from_secs(timeout_s), gib << 30);
+            (force - report).as_secs()
+        };
+        assert_eq!([20, 60, 180, 300, 3_600].map(|timeout_s| time_s(timeout_s, 2)), [8, 25, 25, 25, 25]);
+        assert_eq!([180, 600].map(|timeout_s| time_s(timeout_s, 256)), [85, 89]);
+    }
 }

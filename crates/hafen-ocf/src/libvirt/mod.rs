@@ -60,7 +60,7 @@ fn act(action: &str) -> Result<i32, AgentError> {
             return lifecycle::monitor(&guest, is_probe).map(OcfCode::exit_status);
         }
         "start" => verdict.and_then(|()| lifecycle::start(&mut guest))?,
-        "stop" => lifecycle::stop(&guest)?,
+        "stop" => lifecycle::stop(&mut guest)?,
         "migrate_to" => verdict.and_then(|()| migration::migrate_to(&guest))?,
         "migrate_from" => migration::migrate_from(&guest)?,
         // Each action reads its parameters anew. A failure here would restart the guest.

@@ -97,6 +97,17 @@ pub(super) fn processes(identity: &Identity) -> io::Result<Vec<PidFd>> {
     Ok(found)
 }
 
+/// The memory of the domain's process that is in use, without huge pages. It is 0 if that is unknown.
+pub(super) fn resident_bytes(identity: &Identity) -> u64 {
+    let read = || {
+        let pid: u32 = Status::of(identity)?.0.root().attribute("pid")?.parse().ok()?;
+        let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+        let kib = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?.split_whitespace().next()?;
+        kib.parse::<u64>().ok()
+    };
+    read().unwrap_or(0) << 10
+}
+
 /// The last state that libvirtd wrote down, if the process exists.
 pub(super) fn look(identity: &Identity) -> io::Result<(State, Option<Mark>)> {
     if processes(identity)?.is_empty() {

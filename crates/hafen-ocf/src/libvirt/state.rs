@@ -14,6 +14,8 @@ pub(super) enum State {
     PausedByMigration,
     /// For a moment: a start, a snapshot, a shutdown.
     Paused,
+    /// By QEMU, which has kept the failed request and repeats it when it is resumed.
+    PausedByIoError,
     Broken(&'static str),
 }
 
@@ -23,7 +25,7 @@ impl State {
         match (state, reason) {
             (5, _) => Self::Off,
             (6, _) | (3, 10) => Self::Broken("it has crashed"),
-            (3, 5) => Self::Broken("it is paused by an I/O error: check its storage"),
+            (3, 5) => Self::PausedByIoError,
             (3, 6) => Self::Broken("it is paused by its watchdog"),
             (3, 1) => Self::Suspended,
             // 14: libvirt could not resume it afterwards.

@@ -65,7 +65,7 @@ impl Settings {
         self.qemu.set("migrate_tls_x509_verify = 1");
     }
 
-    /// Sets the keepalive and the host UUID, unless the user has. `identity` differs from host to host.
+    /// Sets the keepalive, the number of workers and the host UUID, unless the user has. `identity` differs from host to host.
     pub(super) fn set_basics(&mut self, identity: &str) {
         let suggest = |file: &mut ConfFile, key: &str, value: &str| match file.users(key) {
             Some(_) => file.remove_ours(key),
@@ -75,6 +75,8 @@ impl Settings {
             suggest(file, "keepalive_interval", "2");
             suggest(file, "keepalive_count", "3");
         }
+        // A migration holds a worker until it ends. With the default of 20, a large drain would leave none for monitors.
+        suggest(&mut self.daemon, "max_workers", "1024");
         // The default is the mainboard's UUID, which some vendors repeat.
         let hex = disk::sha256_hex(identity.as_bytes());
         let uuid = [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..32]].join("-");

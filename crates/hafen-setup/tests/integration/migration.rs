@@ -83,6 +83,7 @@ fn the_set_up_is_done_once_and_can_be_taken_back() {
     assert!(stage.text(1, "/etc/pki/qemu/hafen/dh-params.pem").unwrap().contains("BEGIN DH PARAMETERS"));
     assert_ne!(stage.text(1, CONF), stage.text(2, CONF), "the host UUIDs differ");
     assert!(stage.text(1, CONF).unwrap().contains("\nkeepalive_count = 4\n"));
+    assert!(stage.text(1, CONF).unwrap().contains("\nmax_workers = 1024"));
     migration::close(stage.host(1)).unwrap();
     assert_eq!(
         (stage.text(1, CONF).as_deref(), stage.text(1, AUTHORITY), restarts(&stage, 1)),

@@ -9,6 +9,7 @@ use crate::stand::{Stand, until};
 /// Each is a migration there and back, in both ways.
 const ROUNDS: usize = 5;
 const MONITORED: u32 = 30;
+const LISTED: u32 = 100;
 const WINDOW_SECONDS: u32 = 60;
 const DOWNTIME_MS: u32 = 100;
 
@@ -83,39 +84,62 @@ pub(crate) fn pause_and_recovery() -> Option<()> {
     Some(())
 }
 
-/// The share of a core, in percent, of Hafen's daemon, its executor with the agents, and libvirtd.
-fn cpu_percent(stand: &Stand) -> [f64; 3] {
+/// The share of a core, in percent, of Hafen's daemon, its executor with the agents, its hypervisor helper, and libvirtd.
+fn cpu_percent(stand: &Stand) -> [f64; 4] {
     let ticks = || {
-        [&["hafen", "daemon"][..], &["hafen", "executor"], &["libvirtd"]].map(|words| {
-            let stat = fs::read_to_string(format!("/proc/{}/stat", stand.processes("host1", words)[0]))
-                .expect("read");
-            // User and system time, its own and that of its children, in hundredths of a second.
-            let times = stat.rsplit(") ").next().expect("fields").split(' ').skip(11).take(4);
-            times.map(|time| time.parse::<f64>().expect("a number")).sum::<f64>()
-        })
+        [&["hafen", "daemon"][..], &["hafen", "executor"], &["hafen", "hypervisor"], &["libvirtd"]].map(
+            |words| {
+                let stat = fs::read_to_string(format!("/proc/{}/stat", stand.processes("host1", words)[0]))
+                    .expect("read");
+                // User and system time, its own and that of its children, in hundredths of a second.
+                let times = stat.rsplit(") ").next().expect("fields").split(' ').skip(11).take(4);
+                times.map(|time| time.parse::<f64>().expect("a number")).sum::<f64>()
+            },
+        )
     };
     let before = ticks();
     thread::sleep(Duration::from_secs(WINDOW_SECONDS.into()));
     let after = ticks();
-    [0, 1, 2].map(|part| (after[part] - before[part]) / f64::from(WINDOW_SECONDS))
+    [0, 1, 2, 3].map(|part| (after[part] - before[part]) / f64::from(WINDOW_SECONDS))
 }
 
-pub(crate) fn cost_of_monitors() -> Option<()> {
+/// Prints how much more CPU time host1 takes with so many VMs than without.
+fn cost_of_vms(count: u32, operations: &str, what: &str) -> Option<()> {
     let stand = Stand::cluster(2)?;
+    until("the listing has begun", || !stand.processes("host1", &["hafen", "hypervisor"]).is_empty());
     stand.run("host1", "hafen crm_resource --wait");
     let idle = cpu_percent(&stand);
     let empty = "<domain type='qemu'><name>NAME</name><memory unit='MiB'>16</memory><os><type>hvm</type></os></domain>";
-    for number in 1..=MONITORED {
-        stand.add(number, &stand.define(number, |_| empty.to_owned()), "");
+    let statements = |number: u32| {
+        format!(
+            "primitive vm{number} ocf:hafen:libvirt params config={} op start timeout=90s {operations}\n\
+             location first{number} vm{number} 1000: host1\n",
+            stand.define(number, |_| empty.to_owned())
+        )
+    };
+    let file = stand.lab.layout().shared().join("vms.crm");
+    fs::write(&file, (1..=count).map(statements).collect::<String>()).expect("written");
+    stand.run("host1", &format!("hafen crm -F configure load update {}", file.display()));
+    for number in 1..=count as usize {
+        until("one more VM runs", || stand.processes("host1", &["guest=vm"]).len() >= number);
     }
     stand.run("host1", "hafen crm_resource --wait");
     let busy = cpu_percent(&stand);
-    assert_eq!(stand.processes("host1", &["guest=vm"]).len(), MONITORED as usize);
+    assert_eq!(stand.processes("host1", &["guest=vm"]).len(), count as usize);
     assert_eq!(stand.status("host1").failures, Vec::<String>::new());
     println!(
-        "% of a core for daemon, executor with agents, libvirtd: {idle:.2?} without VMs, {busy:.2?} with them"
+        "% of a core for daemon, executor with agents, helper, libvirtd: {idle:.2?} without VMs, {busy:.2?} with them"
     );
     let more = busy.iter().sum::<f64>() - idle.iter().sum::<f64>();
-    println!("{MONITORED} VMs, each monitored every 10 s: {more:.2} % of a core");
+    println!("{count} VMs, {what}: {more:.2} % of a core more");
     Some(())
+}
+
+pub(crate) fn cost_of_monitors() -> Option<()> {
+    cost_of_vms(MONITORED, "op monitor interval=10s timeout=30s", "each monitored every 10 s")
+}
+
+/// The search for copies that Hafen did not start.
+pub(crate) fn cost_of_listing() -> Option<()> {
+    cost_of_vms(LISTED, "", "listed every 5 s and not monitored")
 }

@@ -1,0 +1,65 @@
+//! Storage trouble that ends by itself, and that a restart would not cure.
+
+use std::fs;
+
+use crate::stand::{Stand, until};
+
+const DISK: &str = "/run/small/disk.img";
+
+/// Writes sector 32 of the first disk by the BIOS, and halts.
+const BOOT_CODE: [u8; 21] = [
+    0x31, 0xc0, 0x8e, 0xc0, 0xb8, 0x01, 0x03, 0xb9, 0x20, 0x00, 0xba, 0x80, 0x00, 0xbb, 0x00, 0x7c, 0xcd,
+    0x13, 0xf4, 0xeb, 0xfd,
+];
+
+/// Puts a sparse disk with that code on a small file system of host1, and defines a VM for it.
+fn define(stand: &Stand, number: u32) -> String {
+    let mut sector = [0; 512];
+    sector[..BOOT_CODE.len()].copy_from_slice(&BOOT_CODE);
+    sector[510..].copy_from_slice(&[0x55, 0xaa]);
+    let boot = stand.lab.layout().shared().join("boot.bin");
+    fs::write(&boot, sector).expect("written");
+    let make = format!(
+        "mkdir /run/small && mount -t tmpfs -o size=64k tmpfs /run/small && cp {} {DISK} && truncate -s 8M {DISK} && chmod 666 {DISK}",
+        boot.display()
+    );
+    stand.run("host1", &format!("test -e {DISK} || ({make})"));
+    stand.define(number, |_| {
+        format!(
+            "<domain type='qemu'><name>NAME</name><memory unit='MiB'>16</memory><os><type>hvm</type></os><devices>\
+             <disk type='file'><driver type='raw'/><source file='{DISK}'/><target dev='vda' bus='virtio'/></disk></devices></domain>"
+        )
+    })
+}
+
+pub(crate) fn waits_for_space() -> Option<()> {
+    let stand = Stand::cluster(2)?;
+    let config = define(&stand, 1);
+    stand
+        .run("host1", "test $(stat -f -c %b /run/small) = 16 && ! head -c 128k /dev/zero >/run/small/filler");
+    stand.add(1, &config, "");
+    until("it is paused", || stand.state("host1") == "paused (I/O error)");
+    let process = stand.processes("host1", &["guest=vm1,"]);
+    let has_failures = |words: &str| stand.status("host2").failures.concat().contains(words);
+    until("the status names the cause", || has_failures("storage is full"));
+    stand.run("host1", "rm /run/small/filler");
+    let has_written = format!("cmp -n 512 -i 0:{} {DISK} {DISK}", 31 * 512);
+    until("the write succeeds", || stand.said("host1", &has_written).ends_with("exit 0"));
+    until("the problem is gone", || !has_failures("storage is full"));
+    assert!(stand.state("host1").starts_with("running"));
+    assert_eq!(stand.processes("host1", &["guest=vm1,"]), process);
+    Some(())
+}
+
+/// Another QEMU stands for an NFS server that keeps the locks of a dead host.
+pub(crate) fn waits_for_a_lock() -> Option<()> {
+    let stand = Stand::cluster(2)?;
+    stand.run("host1", &format!("virsh create {}", define(&stand, 9)));
+    stand.add(1, &define(&stand, 1), "");
+    let refused = "grep -q 'Failed to get .write. lock' /var/log/libvirt/qemu/vm1.log";
+    until("QEMU meets the lock", || stand.said("host1", refused).ends_with("exit 0"));
+    stand.run("host1", "virsh destroy vm9 && hafen crm_resource --wait");
+    assert_eq!(stand.status("host1").failures, Vec::<String>::new());
+    assert!(stand.state("host1").starts_with("running"));
+    Some(())
+}
