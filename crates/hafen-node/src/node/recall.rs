@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use hafen_protocol::message::StateVersion;
 use hafen_protocol::view::RingId;
 use hafen_protocol::{HostId, View};
 use serde::{Deserialize, Serialize};
@@ -20,6 +21,9 @@ pub struct HostsOff {
     hosts: BTreeMap<HostId, HostRecord>,
     /// Whether the daemon had met a majority of the hosts.
     met_majority: bool,
+    /// The daemon's state. With a failed disk, the next daemon begins with an older one.
+    #[serde(default)]
+    version: StateVersion,
 }
 
 impl Node {
@@ -39,7 +43,12 @@ impl Node {
         migrations
             .filter_map(|order| self.replica.target_of(&order))
             .for_each(|target| drop(hosts.remove(&target)));
-        Some(HostsOff { ring: view.ring, hosts, met_majority: self.met_majority })
+        Some(HostsOff {
+            ring: view.ring,
+            hosts,
+            met_majority: self.met_majority,
+            version: self.replica.version(),
+        })
     }
 
     /// Takes over what the previous daemon knew, if this first view is in its ring.
@@ -52,6 +61,7 @@ impl Node {
         }
         self.witness.had_quorum_at(self.now.monotonic_ms);
         // Another daemon of this ring may have acknowledged a change meanwhile.
-        self.met_majority |= known.met_majority && view.hosts.len() == 1;
+        self.met_majority |=
+            known.met_majority && view.hosts.len() == 1 && self.replica.version() >= known.version;
     }
 }

@@ -42,6 +42,39 @@ fn a_full_disk_does_not_make_an_older_state_win() {
 }
 
 #[test]
+fn a_restarted_daemon_acknowledges_alone_only_if_its_disk_had_the_last_state() {
+    for is_full in [false, true] {
+        let mut world = World::with(2, MACHINES, |settings| settings.two_node = true);
+        world.until("they run", machines_run);
+        world.power_off(HostId(2));
+        world.pass(30_000);
+        let first = world.ask(1, property("cluster-name", "acknowledged"));
+        world.until("an answer", |world| world.replies.contains_key(&first));
+        world.boot(HostId(2));
+        world.fill_disk(2, is_full);
+        world.until("two", |world| all_synchronised(world, &[1, 2]));
+        world.pass(5_000);
+        world.power_off(HostId(1));
+        world.pass(30_000);
+        world.kill_daemon(HostId(2));
+        world.fill_disk(2, false);
+        world.start_daemon(HostId(2));
+        world.pass(10_000);
+        let second = world.ask(2, property("batch-limit", "7"));
+        world.pass(10_000);
+        assert_eq!(
+            world.replies.get(&second) == Some(&Reply::Done { note: None }),
+            !is_full,
+            "{}",
+            world.story()
+        );
+        world.boot(HostId(1));
+        world.until("two", |world| all_synchronised(world, &[1, 2]));
+        assert!(world.node(2).replica().cib().to_xml().contains("acknowledged"), "{}", world.story());
+    }
+}
+
+#[test]
 fn nothing_is_stopped_while_quorum_is_not_known_yet() {
     let mut world = World::with(3, MACHINES, |settings| {
         settings.quorum_first = PerMille(0);
