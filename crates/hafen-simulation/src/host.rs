@@ -3,7 +3,7 @@
 //! The disk survives all. `/run` (what the daemon remembers, the executor's journal) lasts for a boot. The daemon is a
 //! process on it.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hafen_dispatch::{Dispatcher, LinkEvent, Session};
 use hafen_node::api::StorageEffect;
@@ -35,8 +35,8 @@ pub struct Daemon {
     pub node: Node,
     /// Which run.
     pub incarnation: Incarnation,
-    /// When it was started, in simulated microseconds.
-    pub started_us: u64,
+    /// When its node last got the proof of each host's fencing, in simulated microseconds, by name.
+    pub proofs_us: BTreeMap<String, u64>,
     /// When its next time-out is due, in simulated microseconds, as far as one is scheduled.
     pub wake_us: Option<u64>,
     /// Storage effects that wait for the disk, with their tokens; the first one is under way.
@@ -91,11 +91,11 @@ impl Daemon {
     }
 
     /// A daemon that has just been started.
-    pub fn new(node: Node, incarnation: Incarnation, uname: String, (now, now_us): (Now, u64)) -> Daemon {
+    pub fn new(node: Node, incarnation: Incarnation, uname: String, now: Now) -> Daemon {
         Daemon {
             node,
             incarnation,
-            started_us: now_us,
+            proofs_us: BTreeMap::new(),
             wake_us: None,
             effects: VecDeque::new(),
             dispatcher: Dispatcher::new(uname, now),

@@ -30,7 +30,7 @@ impl World {
     pub(super) fn daemon_starts(&mut self, id: HostId, boot: u64) {
         let now = self.now_of(id);
         let settings = self.settings(id);
-        let (now_us, cluster_seed) = (self.now_us, self.options.seed.number);
+        let cluster_seed = self.options.seed.number;
         let Some(host) = self.hosts.get_mut(&id) else { return };
         if !host.booted || host.boot != boot || host.daemon.is_some() {
             return;
@@ -51,7 +51,7 @@ impl World {
             node.give(mistake);
         }
         let busy = host.executor.running().any(|order| order.interval_ms == 0);
-        host.daemon = Some(Daemon::new(node, incarnation, host.uname.clone(), (now, now_us)));
+        host.daemon = Some(Daemon::new(node, incarnation, host.uname.clone(), now));
         self.note(Some(id), format_args!("daemon starts, run {}", incarnation.0));
         self.disturbed(id);
         if busy {
@@ -269,6 +269,10 @@ impl World {
                 self.note(Some(from.host), format_args!("{kind}: {subject} {text} [{cause}]"));
                 if kind == "fence-result" {
                     self.fencing_delivered(from, &subject);
+                    if let Some(daemon) = self.hosts.get_mut(&from.host).and_then(|host| host.daemon.as_mut())
+                    {
+                        daemon.proofs_us.insert(subject, self.now_us);
+                    }
                 }
                 if kind == hafen_node::events::ORDER_REFUSED && self.mutant.is_none() {
                     self.violate(Invariant::PlansAreAdmitted, format!("{text}: {cause}"));

@@ -166,7 +166,7 @@ impl World {
         let known = nodes.flat_map(|daemon| {
             let replica = daemon.node.replica();
             let succeeded = replica.fence_history.iter().filter(|entry| entry.result.outcome.is_ok());
-            // What a daemon has from its disk alone says nothing of a host that it has not heard since: that may have been back.
+            // What a daemon has from a disk alone says nothing of a host that it has not heard since: that may have been back.
             // A record of the fenced run itself, from a member that never got the proof, is from before.
             let was_heard = |earlier: &FenceStart| {
                 replica.hosts.get(&start.target).is_some_and(|record| {
@@ -176,7 +176,8 @@ impl World {
                 })
             };
             let is_seen = |start: &&FenceStart| {
-                was_heard(start) || self.causes.ended_us(&start.id) >= Some(daemon.started_us)
+                let times = self.causes.ended_us(&start.id).zip(daemon.proofs_us.get(&start.target_uname));
+                was_heard(start) || times.is_some_and(|(ended_us, proof_us)| *proof_us >= ended_us)
             };
             let ended = succeeded.map(|entry| &entry.start).filter(is_seen);
             // A member may hear late that the one who fenced is gone with the answer, or has given it up.
