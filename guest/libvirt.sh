@@ -34,4 +34,8 @@ for package in "$work"/archives/*.deb; do
 done
 # The package makes this link when it is installed. Newer releases of libvirtd do not start without it.
 ln -s iptables-nft "$work/root/usr/sbin/iptables"
+if dpkg --compare-versions "$(dpkg-deb --field "$work"/archives/qemu-system-x86_*.deb Version)" lt 1:8; then
+    mv "$work/root/usr/bin/qemu-system-x86_64" "$work/root/usr/bin/qemu-system-x86_64.real"
+    cp "$(dirname "$0")/qemu-wrapper.sh" "$work/root/usr/bin/qemu-system-x86_64"
+fi
 mv "$work/root" "$folder"
