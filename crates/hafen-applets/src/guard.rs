@@ -119,7 +119,13 @@ fn says_nothing(manner: &Manner) -> bool {
 }
 
 fn permits(before: &Cib, preview: &Preview, manner: &Manner) -> bool {
-    let Some(danger) = danger(preview, &named_parts(before, &manner.named)) else { return true };
+    let Some(danger) = danger(preview, &named_parts(before, &manner.named)) else {
+        // A start or move that has to wait would otherwise seem to have done nothing.
+        if !manner.named.is_empty() {
+            preview.warnings.iter().take(LINES_MAXIMUM).for_each(|warning| eprintln!("warning: {warning}"));
+        }
+        return true;
+    };
     lines(preview).iter().for_each(|line| eprintln!("{line}"));
     manner.yes || !at_terminal() || asked(&format!("{} Go on?", danger.as_str()))
 }

@@ -26,7 +26,7 @@ pub(super) fn run(arguments: AlarmArguments, connection: &Connection) -> anyhow:
     if arguments.json {
         outln!("{}", serde_json::to_string_pretty(&status.alarms)?);
     } else if status.alarms.is_empty() {
-        outln!("There is no alarm: nothing was found running on two hosts.");
+        outln!("There is no alarm. `hafen events` has those that were acknowledged.");
     } else {
         out!("{}", lines(&status).concat());
     }

@@ -32,7 +32,8 @@ pub(super) fn all(connection: &Connection, power_off: bool, yes: bool) -> anyhow
     let everything = if unmanaged.is_empty() { "Everything" } else { "Everything else" };
     outln!("{everything} is shutting down. `hafen shutdown --cancel` takes that back.");
     cluster.await_shutdown()?;
-    outln!("{everything} has stopped, and this host has left the cluster.");
+    outln!("{everything} has stopped, and this host has left the cluster. The others follow.");
+    outln!("To start again, power the hosts on, or run `systemctl start hafen` on each.");
     Ok(ExitCode::SUCCESS)
 }
 

@@ -98,6 +98,13 @@ impl Node {
                 return self.refuse(request, "not-found", format!("there is no alarm for {name}"), &mend);
             }
         };
+        if let Some(name) = alarms.iter().find(|name| self.replica.has_foreign_overlap(name)) {
+            let (text, fix) = (
+                format!("{name} still runs twice"),
+                "stop the copy that `hafen status` names, and try again",
+            );
+            return self.refuse(request, "busy", text, fix);
+        }
         // A host without a fencing on record has nothing to forget.
         let fencings = chosen(&fencings_of, fenced).unwrap_or_default();
         if alarms.is_empty() && fencings.is_empty() {

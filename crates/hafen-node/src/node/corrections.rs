@@ -16,9 +16,8 @@ impl Node {
     pub(super) fn corrections(&self) -> Vec<Correction> {
         let each = |effect, text: &'static str| move |id: &str| Correction::new(id, effect, text);
         let paused = each(Effect::Stopped, "could not connect, and counts as stopped until its next try");
-        let blocked =
-            each(Effect::BlockStop, "has failed to stop on several hosts, so no more are fenced for it");
-        let kept_off = each(Effect::Stopped, "stays off, because two hosts were fenced for its failed stops");
+        let blocked = each(Effect::BlockStop, "keeps failing to stop, so no more hosts are fenced for it");
+        let kept_off = each(Effect::Stopped, "stays off, because its failed stops have caused two fencings");
         let overdue = each(Effect::NoMigration, "does not migrate, because drain-timeout has passed");
         let failing =
             each(Effect::NoInfluence, "has a retry-pause, so it is tried again even without a cleanup");

@@ -123,13 +123,13 @@ impl Node {
                 .map(|stop| self.replica.uname(stop.place))
                 .collect();
             (!hosts.is_empty() && self.fencing_enabled()).then(|| format!(
-                "{id} is blocked on {}: its stop has failed on several hosts, so no more are fenced for it. Fix the cause, \
+                "{id} is blocked on {}: its stop keeps failing, so no more hosts are fenced for it. Fix the cause, \
                  stop it there yourself, then run `hafen crm resource cleanup {id}`",
                 hosts.join(", ")
             ))
         };
         let kept_off = self.guests_kept_off().into_iter().map(|id| {
-            format!("{id} stays off: two hosts were fenced for its failed stops. Fix the cause, then run `hafen fence forget --all`")
+            format!("{id} stays off: its failed stops have caused two fencings. Fix the cause, then run `hafen fence forget --all`")
         });
         blocked.into_iter().filter_map(line).chain(kept_off).collect()
     }

@@ -135,7 +135,9 @@ impl Node {
             }
             HostState::DaemonLost if let Some(left) = record.status.attributes.get(LEFT_RUNNING) => (
                 "daemon lost",
-                format!("its daemon was stopped, and it still runs {left}: start hafen on it again"),
+                format!(
+                    "its daemon was stopped while it ran {left}, which nothing monitors or recovers now: start hafen on it again"
+                ),
             ),
             HostState::DaemonLost if self.membership.in_ring(host) => {
                 ("daemon lost", "its host is in the ring, its daemon is not".to_string())

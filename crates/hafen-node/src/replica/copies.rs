@@ -106,7 +106,7 @@ impl Replica {
     }
 
     /// Whether a foreign copy is known to run at the same time as another copy.
-    pub(super) fn has_foreign_overlap(&self, resource: &str) -> bool {
+    pub(crate) fn has_foreign_overlap(&self, resource: &str) -> bool {
         self.copy_reports()
             .any(|(_, report)| report.foreign.get(resource).is_some_and(|copy| !copy.overlap.is_empty()))
     }

@@ -251,7 +251,7 @@ fn a_host_that_is_stopped_in_it_keeps_what_it_runs_also_when_it_ends() {
         assert!(!world.events.iter().any(|event| event.kind == "fence-start"), "{}", world.story());
         let status = world.status(watcher);
         let report = status.hosts.iter().find(|report| report.name == format!("host{host}")).expect("it");
-        assert!(report.reason.contains(&format!("it still runs {resource}")), "{}", report.reason);
+        assert!(report.reason.contains(&format!("while it ran {resource}")), "{}", report.reason);
         world.ran.clear();
         world.start_daemon(HostId(host));
         world.until("three", |world| all_synchronised(world, &[1, 2, 3]) && settled(world, watcher));

@@ -114,10 +114,12 @@ fn rules(cib: &Cib, devices: &[FencingDevice<'_>], has_quorum_device: bool, line
         let about = |device: &FencingDevice<'_>| {
             finding.id == device.id() || finding.problem.contains(&format!("`{}`", device.id()))
         };
-        // With a quorum device more time is needed: see the watchdogs.
-        let watchdog = !has_quorum_device && finding.problem.contains("stonith-watchdog-timeout");
+        // With a quorum device more time is needed (see the watchdogs), and two hosts do not fence each other.
+        let applies = !has_quorum_device
+            && (finding.problem.contains("stonith-watchdog-timeout")
+                || finding.mend.contains("pcmk_delay_base"));
         let is_told = lines.0.iter().any(|line| line.what == finding.problem);
-        if is_told || !devices.iter().any(about) && !watchdog {
+        if is_told || !devices.iter().any(about) && !applies {
             continue;
         }
         match finding.severity {

@@ -5,6 +5,7 @@ use hafen_protocol::client::FenceCheck;
 use super::*;
 
 mod facts;
+mod fencing;
 
 use facts::facts;
 

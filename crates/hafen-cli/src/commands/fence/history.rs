@@ -27,7 +27,7 @@ pub(super) fn run(
     if json {
         outln!("{}", serde_json::to_string_pretty(&records)?);
     } else if records.is_empty() {
-        outln!("No host was fenced.");
+        outln!("No fencing is on record.");
     } else if verbose {
         out!("{}", records.iter().map(|record| render(record, &unclean)).collect::<String>());
     } else {

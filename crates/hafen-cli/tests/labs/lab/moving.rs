@@ -133,6 +133,28 @@ fn once_that_fails_or_is_given_up_says_what_stays() {
 
 /// A few transitions, read from outside, where all hosts tell, and in a host, which tells what it has.
 #[test]
+fn a_move_that_has_to_wait_names_the_cause() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, hosts(3));
+    let crm = crm(&lab);
+    prepared(&lab, "ocf:pacemaker:Dummy");
+    // With this policy a lost host may start anything.
+    assert!(crm("-F configure property no-quorum-policy=ignore").ends_with("[0]"));
+    assert!(crm("-F resource param fencing set switch /nowhere").ends_with("[0]"));
+    lab.power().off("host3").expect("off");
+    let is_lost = (0..240).any(|_| {
+        std::thread::sleep(Duration::from_millis(250));
+        crm("status").contains("UNCLEAN")
+    });
+    assert!(is_lost, "{}", crm("status"));
+    let moved = crm("resource move d host2");
+    assert!(moved.contains("d waits for the fencing of host3") && moved.ends_with("[0]"), "{moved}");
+}
+
+#[test]
 fn the_history_of_a_cluster_is_read() {
     if !can_hold_a_lab() {
         return;

@@ -1,0 +1,15 @@
+//! Fencing between two hosts.
+
+use super::*;
+
+#[test]
+fn two_hosts_without_a_fencing_delay_get_a_warning() {
+    let two = CIB.replace(r#"<node id="3" uname="host3"/>"#, "").replace(" host3", "");
+    let warns = |xml: &str| {
+        let lines = judge(&Situation { cib: Some(Cib::parse(xml).expect("sound")), ..healthy() });
+        lines.iter().any(|line| line.level == Level::Warning && line.what.contains("both may die"))
+    };
+    assert!(warns(&two));
+    let delay = r#"<nvpair id="st-d" name="pcmk_delay_base" value="host1:5s"/></instance_attributes>"#;
+    assert!(!warns(&two.replace("</instance_attributes>", delay)));
+}
