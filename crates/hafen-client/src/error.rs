@@ -74,7 +74,9 @@ fn connect_hint(error: &io::Error) -> &'static str {
             "Start it (`hafen daemon`, or a lab with `hafen lab up`), or name a lab's host with --host"
         }
         io::ErrorKind::PermissionDenied => "Only root may talk to it: try again as root or with sudo",
-        io::ErrorKind::ConnectionRefused => "It has ended or is being restarted: try again in a few seconds",
+        io::ErrorKind::ConnectionRefused => {
+            "If it is being restarted, try again in a few seconds. If it was stopped, run `systemctl start hafen`"
+        }
         _ => "Look whether it runs, and at its log",
     }
 }

@@ -98,11 +98,11 @@ pub(super) fn read_power(connection: &Connection, host: &str) -> anyhow::Result<
     };
     if let Some(check) = FenceCheck::contradicting(host, &checks) {
         let device = &check.device;
-        anyhow::bail!(
+        anyhow::bail!(WrongInput(format!(
             "{host} has power: the fence device {device} reads it. Nothing was changed. If this host sees no other one, mend \
              its own network first: what runs on {host} may be well. If {host} itself hangs, say so on a host that has \
              quorum: `hafen fence now {host}`"
-        );
+        )));
     }
     Ok(match checks.iter().find(|check| check.power_of(host) == Some(false)) {
         Some(check) => format!("The fence device {} reads that {host} is off.", check.device),

@@ -22,7 +22,9 @@ pub(super) fn run(command: NodeCommand, connection: &Connection) -> anyhow::Resu
     tell(&mut cluster);
     match mode {
         HostMode::Standby => {
-            outln!("{node} is in standby: nothing runs there until `hafen node online {node}`")
+            outln!(
+                "{node} is in standby until `hafen node online {node}`. Its resources are leaving it: `hafen status` shows when it is empty"
+            )
         }
         HostMode::Online => outln!("{node} may carry resources again"),
         HostMode::Maintenance => {

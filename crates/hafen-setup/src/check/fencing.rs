@@ -114,19 +114,31 @@ fn rules(cib: &Cib, devices: &[FencingDevice<'_>], has_quorum_device: bool, line
         let about = |device: &FencingDevice<'_>| {
             finding.id == device.id() || finding.problem.contains(&format!("`{}`", device.id()))
         };
+        let lacks_delay = !devices.iter().any(about) && finding.mend.contains("pcmk_delay_base");
         // With a quorum device more time is needed (see the watchdogs), and two hosts do not fence each other.
-        let applies = !has_quorum_device
-            && (finding.problem.contains("stonith-watchdog-timeout")
-                || finding.mend.contains("pcmk_delay_base"));
+        let applies =
+            !has_quorum_device && (finding.problem.contains("stonith-watchdog-timeout") || lacks_delay);
         let is_told = lines.0.iter().any(|line| line.what == finding.problem);
         if is_told || !devices.iter().any(about) && !applies {
             continue;
         }
+        let fix = delay_commands(cib, devices).filter(|_| lacks_delay).unwrap_or(finding.mend);
         match finding.severity {
-            Severity::Error => lines.error(Topic::Fencing, &finding.problem, &finding.mend),
-            _ => lines.warning(Topic::Fencing, &finding.problem, &finding.mend),
+            Severity::Error => lines.error(Topic::Fencing, &finding.problem, fix),
+            _ => lines.warning(Topic::Fencing, &finding.problem, fix),
         }
     }
+}
+
+/// The commands that let the first of two hosts win when both fence. The delay names that host, since one device may fence both.
+fn delay_commands(cib: &Cib, devices: &[FencingDevice<'_>]) -> Option<String> {
+    let first = cib.configured_nodes().find(|node| node.node_type() == "member")?.uname();
+    let command = |device: &FencingDevice<'_>| {
+        format!("`hafen crm resource param {} set pcmk_delay_base {first}:5s`", device.id())
+    };
+    let commands: Vec<String> =
+        devices.iter().filter(|device| device.may_target(first)).map(command).collect();
+    Some(format!("Let {first} win: run {}", commands.join(" and ")))
 }
 
 fn drill(answers: &[FenceCheck], devices: &[FencingDevice<'_>], lines: &mut Lines) {

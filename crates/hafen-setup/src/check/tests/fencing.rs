@@ -7,9 +7,11 @@ fn two_hosts_without_a_fencing_delay_get_a_warning() {
     let two = CIB.replace(r#"<node id="3" uname="host3"/>"#, "").replace(" host3", "");
     let warns = |xml: &str| {
         let lines = judge(&Situation { cib: Some(Cib::parse(xml).expect("sound")), ..healthy() });
-        lines.iter().any(|line| line.level == Level::Warning && line.what.contains("both may die"))
+        let found =
+            lines.into_iter().find(|line| line.level == Level::Warning && line.what.contains("both may die"));
+        found.map(|line| line.mend)
     };
-    assert!(warns(&two));
+    assert!(warns(&two).is_some_and(|fix| fix.contains("param st set pcmk_delay_base host1:5s")));
     let delay = r#"<nvpair id="st-d" name="pcmk_delay_base" value="host1:5s"/></instance_attributes>"#;
-    assert!(!warns(&two.replace("</instance_attributes>", delay)));
+    assert_eq!(warns(&two.replace("</instance_attributes>", delay)), None);
 }
