@@ -104,10 +104,25 @@ pub(super) fn read_power(connection: &Connection, host: &str) -> anyhow::Result<
              quorum: `hafen fence now {host}`"
         )));
     }
-    Ok(match checks.iter().find(|check| check.power_of(host) == Some(false)) {
-        Some(check) => format!("The fence device {} reads that {host} is off.", check.device),
-        None => format!("No fence device tells whether {host} has power."),
-    })
+    Ok(readings_of_off(host, &checks))
+}
+
+/// What the devices report of a host that none reads as on. One outlet that is off proves nothing if the host has a second.
+fn readings_of_off(host: &str, checks: &[FenceCheck]) -> String {
+    let off: BTreeSet<&str> = checks
+        .iter()
+        .filter(|check| check.power_of(host) == Some(false))
+        .map(|check| check.device.as_str())
+        .collect();
+    let silent = checks.iter().find(|check| !off.contains(check.device.as_str()));
+    match (off.first(), silent) {
+        (None, _) => format!("No fence device tells whether {host} has power."),
+        (Some(device), None) => format!("The fence device {device} reads that {host} is off."),
+        (Some(device), Some(silent)) => format!(
+            "The fence device {device} reads off, but {} gives no answer: {host} may still have power from another outlet.",
+            silent.device
+        ),
+    }
 }
 
 /// The hosts that still have to be fenced.
@@ -197,4 +212,25 @@ pub(super) fn tell_word(
         None => outln!("{host} counts as off by your word; what follows from it: `hafen status`."),
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_of_two_outlets_does_not_show_that_a_host_is_off() {
+        let outlet = |device: &str, answer: &str| FenceCheck {
+            device: device.to_owned(),
+            target: Some("host1".to_owned()),
+            by: "host2".to_owned(),
+            action: "status".to_owned(),
+            succeeded: answer == "off",
+            answer: answer.to_owned(),
+            took_ms: 5,
+        };
+        let text = |second| readings_of_off("host1", &[outlet("a", "off"), outlet("b", second)]);
+        assert_eq!(text("off"), "The fence device a reads that host1 is off.");
+        assert!(text("timed out").contains("b gives no answer: host1 may still have power"));
+    }
 }
