@@ -2,7 +2,7 @@
 //! other is wrong: he says that a host is off which runs.
 //!
 //! A word goes the way that it goes on real hosts: the fence devices are asked first, and one that reads "on" refuses it. Where
-//! no device answers the wrong one is not listened to: nothing but his own eyes would be left.
+//! the device that could refuse it does not answer, the wrong one is not listened to: nothing but his own eyes would be left.
 
 use std::collections::BTreeSet;
 
@@ -102,7 +102,8 @@ impl World {
             if proceeds { Advice::ProceedWithout { host: name } } else { Advice::ConfirmOff { host: name } };
         let believed = self.mutant == Some(Mutant::BelieveHumans);
         let checks = self.read_power(at, host);
-        if believed || checks.iter().any(|check| check.succeeded) {
+        let all_answer = !checks.is_empty() && checks.iter().all(|check| check.succeeded);
+        if believed || FenceCheck::contradicting(&uname(host.0), &checks).is_some() || all_answer {
             self.weigh(at, host, word, &checks);
         }
     }

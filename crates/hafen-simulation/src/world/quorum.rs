@@ -143,7 +143,10 @@ impl World {
                 // Nothing is stopped then.
                 || host.node().is_some_and(Self::is_in_maintenance)
                 // It does not reach the quorum device, and obeys a coordinator that does.
-                || self.obeys_quorum(id);
+                || self.obeys_quorum(id)
+                // It waits for a device to switch it off.
+                || configuration.policy == "suicide"
+                    && self.fencings_in_flight().any(|one| self.quorum.ring(one.by.host) == self.quorum.ring(id));
             let since_us = if disturbed { self.now_us } else { host.disturbed_us };
             let due_us = since_us + STOPS_WITHIN_MS * 1_000;
             if due_us > self.now_us {
