@@ -15,7 +15,7 @@ use crate::events;
 use crate::history;
 use crate::membership::Phase;
 use crate::properties::watchdog_limit_ms;
-use crate::replica::{Replica, site_of};
+use crate::replica::{HostRecord, HostState, Replica, site_of};
 
 /// Names a recurring operation.
 type RecurringKey = (String, String, u64);
@@ -88,9 +88,10 @@ impl Local {
     pub(super) fn recall(remembered: Option<&[u8]>, identity: &Identity, replica: &mut Replica) -> Local {
         let mut local = Local::default();
         let recalled = remembered.and_then(|bytes| serde_json::from_slice::<Checkpoint>(bytes).ok());
-        if let Some(recalled) = recalled.filter(|recalled| recalled.boot_id == identity.boot_id)
-            && let Some(record) = replica.hosts.get_mut(&identity.host)
-        {
+        if let Some(recalled) = recalled.filter(|recalled| recalled.boot_id == identity.boot_id) {
+            // The stored host list may lack this host: it has just joined, or the store was lost. It still runs its resources.
+            let unlisted = || HostRecord::new(&identity.uname, HostState::Unseen);
+            let record = replica.hosts.entry(identity.host).or_insert_with(unlisted);
             record.status = recalled.status;
             crate::claims::derive_missing(&mut record.status);
             // It was the earlier run that was to leave; this one was started.

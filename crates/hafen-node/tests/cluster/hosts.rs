@@ -65,6 +65,22 @@ fn a_host_that_was_never_here_is_not_fenced_when_it_is_added() {
 }
 
 #[test]
+fn a_daemon_that_is_not_in_its_stored_host_list_still_knows_what_its_host_runs() {
+    let mut world = World::dark(3, MACHINES, |_| ());
+    (1..=3).for_each(|host| world.boot(HostId(host)));
+    world.until("vm1 runs", |world| settled(world, 1) && world.running_on("vm1").len() == 1);
+    let host = world.running_on("vm1")[0];
+    world.kill_daemon(HostId(host));
+    world.lose_store(host);
+    world.fencing_fails = true;
+    world.sequencer(sequencer::Input::Isolate(HostId(host)));
+    world.pass(5_000);
+    world.start_daemon(HostId(host));
+    world.pass(40_000);
+    assert!(!world.runs(host, "vm1"), "it runs on without quorum: {}", world.story());
+}
+
+#[test]
 fn dc_deadtime_gives_a_slow_host_more_time_at_the_start() {
     for (deadtime, waits_s) in [("2s", 20), ("3min", 180)] {
         let asked =

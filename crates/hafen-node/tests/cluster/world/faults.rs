@@ -58,7 +58,12 @@ impl World {
         self.hosts.get_mut(&HostId(host)).expect("a host").hung = Some(VecDeque::new());
     }
 
-    /// Lets it go on.
+    /// Empties a host's store.
+    pub(crate) fn lose_store(&mut self, host: u32) {
+        self.hosts.get_mut(&HostId(host)).expect("a host").disk = Default::default();
+    }
+
+    /// Lets a daemon that hangs go on.
     pub(crate) fn resume(&mut self, host: u32) {
         let backlog = self.hosts.get_mut(&HostId(host)).expect("a host").hung.take().unwrap_or_default();
         for input in backlog {
