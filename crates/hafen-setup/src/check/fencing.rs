@@ -122,7 +122,7 @@ fn rules(cib: &Cib, devices: &[FencingDevice<'_>], has_quorum_device: bool, line
         if is_told || !devices.iter().any(about) && !applies {
             continue;
         }
-        let fix = delay_commands(cib, devices).filter(|_| lacks_delay).unwrap_or(finding.mend);
+        let fix = delay_advice(cib, devices).filter(|_| lacks_delay).unwrap_or(finding.mend);
         match finding.severity {
             Severity::Error => lines.error(Topic::Fencing, &finding.problem, fix),
             _ => lines.warning(Topic::Fencing, &finding.problem, fix),
@@ -130,15 +130,12 @@ fn rules(cib: &Cib, devices: &[FencingDevice<'_>], has_quorum_device: bool, line
     }
 }
 
-/// The commands that let the first of two hosts win when both fence. The delay names that host, since one device may fence both.
-fn delay_commands(cib: &Cib, devices: &[FencingDevice<'_>]) -> Option<String> {
+/// How to let the first of two hosts win when both fence. The delay names that host, since one device may fence both.
+fn delay_advice(cib: &Cib, devices: &[FencingDevice<'_>]) -> Option<String> {
     let first = cib.configured_nodes().find(|node| node.node_type() == "member")?.uname();
-    let command = |device: &FencingDevice<'_>| {
-        format!("`hafen crm resource param {} set pcmk_delay_base {first}:5s`", device.id())
-    };
-    let commands: Vec<String> =
-        devices.iter().filter(|device| device.may_target(first)).map(command).collect();
-    Some(format!("Let {first} win: run {}", commands.join(" and ")))
+    let own = devices.iter().filter(|device| device.may_target(first));
+    let id = own.min_by_key(|device| device.delay_ms(first))?.id();
+    Some(format!("Let {first} win: set pcmk_delay_base={first}:5s with `hafen crm configure edit {id}`"))
 }
 
 fn drill(answers: &[FenceCheck], devices: &[FencingDevice<'_>], lines: &mut Lines) {

@@ -11,7 +11,7 @@ fn two_hosts_without_a_fencing_delay_get_a_warning() {
             lines.into_iter().find(|line| line.level == Level::Warning && line.what.contains("both may die"));
         found.map(|line| line.mend)
     };
-    assert!(warns(&two).is_some_and(|fix| fix.contains("param st set pcmk_delay_base host1:5s")));
+    assert!(warns(&two).is_some_and(|fix| fix.contains("pcmk_delay_base=host1:5s")));
     let delay = r#"<nvpair id="st-d" name="pcmk_delay_base" value="host1:5s"/></instance_attributes>"#;
     assert_eq!(warns(&two.replace("</instance_attributes>", delay)), None);
 }
