@@ -178,6 +178,9 @@ pub(crate) enum Command {
         /// Leave the hosts on. `systemctl start hafen` on each starts the cluster again
         #[arg(long, conflicts_with = "cancel")]
         keep_on: bool,
+        /// Have all guests off within this time, such as 5m. Those that are too slow are powered off
+        #[arg(long, value_name = "TIME", conflicts_with = "cancel", value_parser = duration_ms)]
+        within: Option<u64>,
         /// Take a shutdown back while machines are still stopping
         #[arg(long, group = "what")]
         cancel: bool,
@@ -340,4 +343,8 @@ pub(crate) struct ExecutorOptions {
     /// How long the watchdog is fed without a word of the daemon, in milliseconds
     #[arg(long, value_name = "MS", default_value_t = 20_000)]
     pub(crate) daemon_restart_timeout: u64,
+}
+
+fn duration_ms(text: &str) -> Result<u64, String> {
+    hafen_cib::values::parse_duration_ms(text).ok_or_else(|| "give a time such as 90s or 5m".to_owned())
 }

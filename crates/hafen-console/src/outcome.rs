@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use hafen_cib::views::ResourceKind;
+use hafen_domain::Guest;
 use hafen_operations::{Considered, Proposal};
 use hafen_scheduler::{Consequence, Hindrance, Idle};
 use hafen_validation::editors;
-use hafen_vm::Guest;
 use ring::digest::{SHA256, digest};
 use serde::Serialize;
 use utoipa::ToSchema;

@@ -30,6 +30,7 @@ pub mod remote;
 mod shell;
 mod site;
 mod storage;
+mod switch_over;
 mod times;
 mod usage;
 mod users;

@@ -3,6 +3,7 @@
 
 mod delivery;
 mod mail;
+mod payload;
 mod program;
 mod worker;
 
@@ -15,6 +16,7 @@ use hafen_operations::alerts::{Input, LEDGER_ATTRIBUTE, Role, Signal, configured
 use hafen_protocol::client::{Event, EventResult};
 
 pub use self::delivery::deliver;
+pub(crate) use self::delivery::deliver_for_peer;
 use self::worker::Item;
 use crate::config::DaemonConfig;
 use crate::log::EventLog;

@@ -47,7 +47,8 @@ impl Default for PeerSettings {
 /// dropped.
 pub(crate) fn open(settings: &PeerSettings) -> Streams {
     let (sender, accepted) = mpsc::channel(ACCEPTED_MAXIMUM);
-    let handler: Arc<dyn Handler> = Arc::new(Service::new(Paths::default()));
+    let handler: Arc<dyn Handler> =
+        Arc::new(Service::new(Paths::default()).delivering(crate::notify::deliver_for_peer));
     tokio::spawn(host(settings.clone(), handler, sender));
     Streams { transport: Arc::new(TlsTransport { settings: settings.clone() }), accepted }
 }

@@ -373,6 +373,9 @@ impl Shell {
     }
 
     fn asked(&mut self, request: u64, user: Option<User>, body: Request) {
+        if let Some(failure) = crate::switch_over::refusal(&self.node, &body) {
+            return self.reply(request, Reply::Failed(failure));
+        }
         if matches!(body, Request::Shutdown) {
             self.leaving.asked(request);
         }

@@ -110,6 +110,8 @@ pub struct Driver {
     load: BTreeMap<HostId, Load>,
     /// The operations of earlier plans.
     others: Others,
+    /// The number of migrations in flight to each host, by its name.
+    arrivals: BTreeMap<String, usize>,
     /// How busy the hosts are.
     loads: Loads,
     ranks: BTreeMap<u32, i32>,
@@ -134,6 +136,7 @@ impl Driver {
             keys: BTreeMap::new(),
             load: BTreeMap::new(),
             others: Others::default(),
+            arrivals: BTreeMap::new(),
             loads: Loads::new(),
             aborted: None,
             plan,
@@ -451,6 +454,10 @@ impl Driver {
         let Some(action) = self.plan.action(id) else { return };
         let ActionKind::Resource { task, .. } = &action.kind else { return };
         let Ok(host) = command::host_of(action) else { return };
+        if let Some(target) = action.migration_target() {
+            let count = self.arrivals.entry(target.to_owned()).or_default();
+            *count = change(*count);
+        }
         self.load.entry(host).or_default().count(task, change);
     }
 

@@ -8,6 +8,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 pub mod accel;
+mod cluster;
 pub mod consoles;
 pub mod deadline;
 pub mod description;

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use hafen_vm::{DEFINITION, Guest};
+use hafen_domain::Guest;
+use hafen_vm::{DEFINITION, SHUTDOWN_LIMIT};
 
 use crate::outcome::{AgentError, OcfCode};
 
@@ -27,6 +28,8 @@ pub struct Operation {
     pub migrate_target: Option<String>,
     /// The node that a `migrate_from` comes from.
     pub migrate_source: Option<String>,
+    /// How long a `stop` may wait for the guest, while all hosts shut down within a set time.
+    pub shutdown_limit: Option<Duration>,
 }
 
 /// The time of an operation of which none was told.
@@ -42,7 +45,15 @@ impl Operation {
             timeout: timeout.unwrap_or(OPERATION_TIMEOUT),
             migrate_target: value("migrate_target"),
             migrate_source: value("migrate_source"),
+            shutdown_limit: value(SHUTDOWN_LIMIT)
+                .and_then(|text| text.parse().ok())
+                .map(Duration::from_millis),
         }
+    }
+
+    /// How long a `stop` waits for the guest, if the resource wants this long.
+    pub fn shutdown_wait(&self, wanted: Duration) -> Duration {
+        self.shutdown_limit.map_or(wanted, |limit| limit.min(wanted))
     }
 
     /// The time after which the agent itself gives up, so that it can still say why: a tenth before the timeout.

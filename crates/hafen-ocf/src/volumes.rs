@@ -5,19 +5,17 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
-use hafen_cib::Cib;
-use hafen_client::{Client, SOCKET_PATH};
+use hafen_domain::Guest;
 use hafen_protocol::handover::{Found, Step};
 use hafen_setup::SetupError;
 use hafen_setup::site::volumes::{self, POOLS_DIR};
-use hafen_vm::{DEFINITION, Guest};
+use hafen_vm::DEFINITION;
 
 use crate::deadline::Deadline;
 use crate::hypervisor::definition;
 use crate::operation::Operation;
 use crate::outcome::AgentError;
 
-const DAEMON_TIMEOUT: Duration = Duration::from_secs(5);
 /// What follows an action may take so long. While the storage hangs, it must not make a stop fail.
 const AFTERWARDS: Duration = Duration::from_secs(20);
 
@@ -25,10 +23,7 @@ const AFTERWARDS: Duration = Duration::from_secs(20);
 fn of(resource: &str, file_parameter: &str) -> Vec<String> {
     let variable = |name: &str| std::env::var(format!("{}{name}", crate::PARAMETER)).ok();
     let sent = variable(&format!("CRM_meta_{DEFINITION}")).and_then(|packed| Guest::unpack(&packed).ok());
-    let stored = || {
-        let xml = Client::connect(SOCKET_PATH.as_ref(), DAEMON_TIMEOUT).ok()?.cib(false).ok()?;
-        Guest::stored(&Cib::parse(&xml).ok()?, resource)?.ok()
-    };
+    let stored = || Guest::stored(&crate::cluster::configuration()?, resource)?.ok();
     let guest =
         sent.or_else(stored).or_else(|| definition(variable(file_parameter)?.as_ref())).unwrap_or_default();
     volumes::with_noted(

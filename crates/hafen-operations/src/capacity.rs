@@ -5,17 +5,16 @@ use std::time::Duration;
 
 use hafen_cib::{Cib, Element};
 use hafen_client::{Client, Waiting};
+use hafen_domain::Guest;
 use hafen_scheduler::balance::{Balance, Shift, balance};
 use hafen_scheduler::capacity::{self, CASES_MAXIMUM, CPU, Capacity, HostLoad, MEMORY, Shortfall};
-use hafen_vm::{Guest, free_id, virtual_machines};
+use hafen_vm::{free_id, virtual_machines};
 
 use crate::cluster::now;
-use crate::guests::Hosts;
+use crate::guests::{Hosts, fill_host};
 use crate::hypervisor::{Facts, Question, Session};
 use crate::{Cluster, Failure, Passing, Wish, reconfigured};
 
-/// So many virtual CPUs may share one thread of a host.
-const CPUS_PER_THREAD: u64 = 4;
 /// So many shortfalls get advice: each takes several plans.
 const ADVISED_MAXIMUM: usize = 8;
 /// The constraint of a move ends by itself after this time, should the command be killed.
@@ -69,18 +68,6 @@ pub(crate) fn set_value(
         free_id(cib.document(), &format!("{prefix}{}-{kind}", element.id().unwrap_or_default()))
     });
     cib.set_pair(owner, kind, &set, name, &value.to_string());
-}
-
-/// Gives a host the sizes that it has none of.
-pub(crate) fn fill_host(cib: &mut Cib, host: &str, facts: &Facts) {
-    // ocf:heartbeat:VirtualDomain gives its guests `host_memory` too. Where no host had any, they would be stopped.
-    for (name, amount) in
-        [(MEMORY, facts.memory_mib), ("host_memory", facts.memory_mib), (CPU, facts.cpus * CPUS_PER_THREAD)]
-    {
-        if let Some(node) = cib.configured_node(host).filter(|node| node.utilization().get(name).is_none()) {
-            set_value(cib, node.element().node(), "utilization", name, amount);
-        }
-    }
 }
 
 /// Refuses a change of the configuration that `capacity-policy` forbids.

@@ -28,6 +28,14 @@ pub struct Cluster {
     note: Option<String>,
 }
 
+/// The checks that a change of a running cluster must pass.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Checks {
+    None,
+    Unasked,
+    All,
+}
+
 enum Place {
     /// The cluster's daemon on a host.
     Daemon(Box<Client>),
@@ -174,7 +182,7 @@ impl Cluster {
     /// Has `act` change the CIB and keeps what comes of it, once more from the start where another change came first. Of a running
     /// cluster the configuration alone is kept, after whoever is asked has agreed.
     pub fn change<T, E: Refusal>(&mut self, act: impl FnMut(&mut Cib) -> Result<T, E>) -> Result<T, E> {
-        self.make(true, act)
+        self.make(Checks::All, act)
     }
 
     /// The same without a question: what the change leads to was shown before, or it only tidies up.
@@ -182,15 +190,21 @@ impl Cluster {
         &mut self,
         act: impl FnMut(&mut Cib) -> Result<T, E>,
     ) -> Result<T, E> {
-        self.make(false, act)
+        self.make(Checks::Unasked, act)
+    }
+
+    /// The same for facts that the cluster has found out. No policy may refuse them.
+    pub(crate) fn record(&mut self, act: impl FnMut(&mut Cib) -> Result<(), Failure>) -> Result<(), Failure> {
+        self.make(Checks::None, act)
     }
 
     fn make<T, E: Refusal>(
         &mut self,
-        mut is_asked: bool,
+        checks: Checks,
         mut act: impl FnMut(&mut Cib) -> Result<T, E>,
     ) -> Result<T, E> {
         self.note = None;
+        let mut is_asked = checks == Checks::All;
         for _ in 0..ATTEMPTS {
             let mut before = self.whole(false)?;
             // The copy takes the hashes along: what is compared later is what was changed.
@@ -221,7 +235,9 @@ impl Cluster {
                     if patchset.changes().next().is_none() {
                         return Ok(value);
                     }
-                    admit(client, &before, &after)?;
+                    if checks != Checks::None {
+                        admit(client, &before, &after)?;
+                    }
                     // Once is enough where other changes come first.
                     if std::mem::take(&mut is_asked) && !agreed(client, self.consent.as_mut(), &after) {
                         return Err(Failure::Declined.into());

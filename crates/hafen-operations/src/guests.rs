@@ -3,20 +3,25 @@
 mod change;
 mod create;
 mod delete;
+mod follow;
 mod hosts;
 mod import;
+mod recheck;
 mod resource;
+mod sizes;
 mod ties;
 
 use hafen_cib::Cib;
 use hafen_client::Waiting;
+use hafen_domain::Guest;
 use hafen_scheduler::{Preview, preview};
-use hafen_vm::{Guest, VmAgent, virtual_machine, virtual_machines};
+use hafen_vm::{VmAgent, virtual_machine, virtual_machines};
 
-pub use change::Resize;
+pub use change::{GUESTS_BUSY, Resize};
 pub use create::{DiskWish, NewGuest, Storage};
 pub(crate) use hosts::Hosts;
 pub use import::Import;
+pub(crate) use sizes::fill_host;
 
 use crate::cluster::now;
 use crate::hypervisor::{NewFile, Question};
@@ -181,7 +186,7 @@ impl Cluster {
             }
             for (other, theirs) in all_stored(cib).filter(|(id, _)| change.work.resource(id).is_none()) {
                 if let Some(what) =
-                    change.guests.iter().find_map(|(_, guest)| guest.clash(&theirs, str::to_owned))
+                    change.guests.iter().find_map(|(_, guest)| guest.clash(&theirs, |_, _| false))
                 {
                     return refuse(format!("{other} was added meanwhile, and has {what}"));
                 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use hafen_cib::merge::{Conflict, Touch, merge, touched};
 use hafen_cib::{Cib, Element, Patchset};
 use hafen_protocol::client::ChangeRecord;
+use hafen_vm::{DEFINITION, virtual_machine, virtual_machines};
 
 use crate::{Cluster, Failure, conforms};
 
@@ -104,12 +105,23 @@ impl Cluster {
         let (before, after) = states_around(present.clone(), later, record)?;
         self.set_origin(format!("{}{UNDOES}{version}", self.origin()));
         self.change(|cib| {
-            let was_valid = conforms(cib);
+            let (was_valid, vms) = (conforms(cib), virtual_machines(cib));
+            let defined: Vec<_> = cib.primitives().filter(|one| one.meta(DEFINITION).is_some()).map(|one| one.id().to_owned()).collect();
             merge(&after, &before, cib).map_err(|conflicts| Failure::ChangedAgain {
                 version: version.clone(),
                 objects: conflicts.iter().map(in_words).collect(),
                 by: last_change_of(&conflicts, later, present),
             })?;
+            for vm in vms.iter().filter(|vm| vm.should_run) {
+                let why = match virtual_machine(cib, &vm.id) {
+                    Some(then) if then.agent != vm.agent => format!("another agent would restart {}. Stop it first", vm.id),
+                    None if defined.contains(&vm.id) => {
+                        format!("{0} would be shut down, and lose its definition. If that is meant, use `hafen vm delete {0}`", vm.id)
+                    }
+                    _ => continue,
+                };
+                return Err(Failure::Machine(format!("the change to {version} cannot be undone: {why}")));
+            }
             if was_valid && !conforms(cib) {
                 let created =
                     touched(&before, &after).into_iter().filter(|(touch, _)| *touch == Touch::Created);

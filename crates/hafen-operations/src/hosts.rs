@@ -148,8 +148,15 @@ impl Cluster {
 
     /// Has all resources stopped and all hosts leave. Nothing of it is stored, so all starts again with the hosts. Returns the hosts that
     /// are not reached.
-    pub fn shut_down_all(&mut self, power_off: bool) -> Result<Vec<String>, Failure> {
-        self.tell_all_hosts(Some(if power_off { POWER_OFF } else { "stop" }))
+    pub fn shut_down_all(
+        &mut self,
+        power_off: bool,
+        guest_limit_ms: Option<u64>,
+    ) -> Result<Vec<String>, Failure> {
+        if let Some(limit_ms) = guest_limit_ms {
+            self.tell_all_hosts(hafen_scheduler::SHUTDOWN_STOP_LIMIT, Some(&limit_ms.to_string()))?;
+        }
+        self.tell_all_hosts(hafen_scheduler::SHUTDOWN_ALL, Some(if power_off { POWER_OFF } else { "stop" }))
     }
 
     /// The hosts that run unmanaged resources, with those. A shutdown of all hosts leaves them running.
@@ -182,22 +189,18 @@ impl Cluster {
 
     /// Takes a shutdown back, for the hosts that have not left yet.
     pub fn cancel_shutdown(&mut self) -> Result<Vec<String>, Failure> {
-        self.tell_all_hosts(None)
+        let missed = self.tell_all_hosts(hafen_scheduler::SHUTDOWN_ALL, None)?;
+        self.tell_all_hosts(hafen_scheduler::SHUTDOWN_STOP_LIMIT, None).map(|_| missed)
     }
 
-    fn tell_all_hosts(&mut self, value: Option<&str>) -> Result<Vec<String>, Failure> {
+    fn tell_all_hosts(&mut self, name: &str, value: Option<&str>) -> Result<Vec<String>, Failure> {
         let status = self.running()?.status()?;
         let (mut present, absent): (Vec<_>, Vec<_>) =
             status.hosts.into_iter().partition(|host| host.is_member());
         // The daemon that is asked may end as soon as it is told.
         present.sort_by_key(|host| host.name == status.host);
         for host in present {
-            self.set_transient(&Transient {
-                host: Some(&host.name),
-                name: hafen_scheduler::SHUTDOWN_ALL,
-                value,
-                ..Transient::default()
-            })?;
+            self.set_transient(&Transient { host: Some(&host.name), name, value, ..Transient::default() })?;
         }
         Ok(absent.into_iter().map(|host| host.name).collect())
     }

@@ -1,6 +1,7 @@
 //! Questions to a host's hypervisor. Its daemon starts a process for each session, which answers each line of JSON with one:
 //! `Result<ANSWER, String>`. When the session ends, that process removes the files that it was not told to keep.
 
+mod disks;
 mod identify;
 
 use std::collections::BTreeSet;
@@ -9,14 +10,20 @@ use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
 use hafen_client::Client;
+use hafen_domain::{Guest, Hypervisor, Identities, Need};
 use hafen_protocol::client::ConsoleKind;
-use hafen_vm::{Guest, Hypervisor, Identities, Need, WatchedVm};
+use hafen_vm::WatchedVm;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::{Failure, Inquiry};
+pub use disks::{DiskQuestion, Footprint, Overlay, Part};
 pub use identify::identify_elsewhere;
 
+/// Which questions this release answers. It grows with each release that adds some, and the previous one has 0.
+pub const LEVEL: u32 = 1;
+/// The answer to a need for a CPU model that the host's CPU does not fit, unlike one that could not be checked.
+pub const INCOMPATIBLE_CPU: &str = "lacks features of the VM's CPU model";
 /// No question and no answer is longer.
 pub const LINE_BYTES_MAXIMUM: u64 = 64 << 20;
 /// How long a host may take for an answer.
@@ -71,6 +78,8 @@ pub enum Question {
     List(BTreeSet<String>),
     /// Pause this instance of a resource's VM, which the cluster did not start.
     Pause(String, u64),
+    /// Something about disks.
+    Disks(DiskQuestion),
 }
 
 impl Question {
@@ -105,6 +114,20 @@ pub struct Facts {
     pub has_hardware: bool,
     /// Whether its Xen can migrate PV guests.
     pub migrates_pv: bool,
+    /// The part of its memory that is reserved as huge pages.
+    #[serde(default)]
+    pub huge_pages_mib: u64,
+    /// The [`LEVEL`] of its release.
+    #[serde(default)]
+    pub level: u32,
+}
+
+impl Facts {
+    /// Whether the host answers all questions of this release.
+    #[must_use]
+    pub fn is_current(&self) -> bool {
+        self.level >= LEVEL
+    }
 }
 
 /// A guest on a host.
@@ -122,6 +145,9 @@ pub struct Found {
     pub file: Option<String>,
     /// Why it cannot be taken over, with the fix.
     pub obstacle: Option<String>,
+    /// Why it cannot migrate for now.
+    #[serde(default)]
+    pub busy: Option<String>,
 }
 
 /// How a host meets a need.
@@ -133,6 +159,15 @@ pub struct Offer {
     pub format: String,
     /// The path is on a file system that libvirt does not know as shared.
     pub looks_local: bool,
+    /// Of a path: where it leads.
+    #[serde(default)]
+    pub path: String,
+    /// Of a disk: its data file and backing files.
+    #[serde(default)]
+    pub parts: Vec<Part>,
+    /// Of a CPU: the features that `identity` leaves out, because the previous release does not report them.
+    #[serde(default)]
+    pub more_features: Option<BTreeSet<String>>,
 }
 
 /// New random bits.

@@ -29,7 +29,9 @@ mod machines;
 mod moves;
 mod passing;
 mod picture;
+mod pitfalls;
 mod pools;
+mod power_cut;
 mod problems;
 mod proposals;
 mod prospects;
@@ -54,7 +56,7 @@ pub use considered::{CarriedOut, Considered, Disputed, Obstacle, Staying};
 pub use failure::{Failure, Refusal};
 pub use failures::{Forget, forgotten};
 pub use fencing::{Drilled, Fence};
-pub use guests::{DiskWish, Import, NewGuest, Prepared, Resize, Storage};
+pub use guests::{DiskWish, GUESTS_BUSY, Import, NewGuest, Prepared, Resize, Storage};
 pub use hindsight::Regret;
 pub use history::{ChangedObject, PastChange};
 pub use hosts::{HostMode, POWER_OFF, Transient, known as known_host};
@@ -62,7 +64,9 @@ pub use inquiry::{Detection, Inquiry, Mend, Printed, SiteOrder};
 pub use moves::{Move, Wish, clear_moves};
 pub use passing::Passing;
 pub use picture::{Picture, condition_of_host, word_of_host};
+pub use pitfalls::pitfalls;
 pub use pools::pool_spaces;
+pub use power_cut::{STOPPED_UNTIL_BOOT, has_ended_stops};
 pub use problems::{
     Act, Overview, Problem, Urgency, failure_words, fencing_details, fencing_words, problems,
 };

@@ -104,6 +104,9 @@ pub fn switch(cib: &mut Cib, id: &str, to: Switch) -> Vec<Kept> {
         }
     }
     cib.set_pair(node, META, &set, name, value);
+    if name == "target-role" {
+        crate::power_cut::unmark(cib, id);
+    }
     freed.into_iter().for_each(|member| remove(cib.document_mut(), member, name));
     kept
 }

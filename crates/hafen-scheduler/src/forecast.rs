@@ -329,6 +329,7 @@ fn in_words(entry: &Entry) -> &'static str {
         Reason::FailedStop => "its stop failed there",
         Reason::Ticket => "its ticket is missing",
         Reason::Health => "the host is not healthy",
+        Reason::NoRestart => "it can run there without a restart",
         Reason::ShutdownLock => "it is reserved for the host that was shut down (shutdown-lock)",
         Reason::Capacity => "not enough capacity left",
         Reason::Location => "a location constraint keeps it off",

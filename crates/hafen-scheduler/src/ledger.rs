@@ -54,6 +54,8 @@ pub enum Reason {
     FailedStop,
     /// The node it ran on was shut down cleanly, and it is kept for that node.
     ShutdownLock,
+    /// The running VM can be there without a restart, unlike on some other nodes.
+    NoRestart,
     /// `resource-discovery=exclusive` names other nodes.
     ExclusiveDiscovery,
     /// It is no longer configured.
@@ -169,6 +171,7 @@ pub(crate) enum Cause {
     FailedOperation,
     FailedStop,
     ShutdownLock,
+    NoRestart,
     ExclusiveDiscovery,
     Orphan,
     MultiplyActive,
@@ -364,6 +367,7 @@ impl Cluster<'_> {
             Cause::FailedOperation => ("", Reason::FailedOperation),
             Cause::FailedStop => ("", Reason::FailedStop),
             Cause::ShutdownLock => ("shutdown-lock", Reason::ShutdownLock),
+            Cause::NoRestart => ("", Reason::NoRestart),
             Cause::ExclusiveDiscovery => ("resource-discovery", Reason::ExclusiveDiscovery),
             Cause::Orphan => ("stop-orphan-resources", Reason::Orphan),
             Cause::MultiplyActive => ("multiple-active", Reason::MultiplyActive),

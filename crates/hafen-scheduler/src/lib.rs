@@ -22,6 +22,7 @@ mod lint;
 mod lose;
 mod model;
 mod names;
+pub mod obstacles;
 mod order;
 mod plan;
 pub mod playing;
@@ -59,7 +60,9 @@ pub use plan::{
     transition_magic,
 };
 pub use preview::{Consequence, Idle, Preview, preview};
-pub use protection::{Extent, GUESTS_DIFFER, Gap, LEFT_ALONE, SHUTDOWN_ALL, SITE_TROUBLES, protection};
+pub use protection::{
+    Extent, GUESTS_DIFFER, Gap, LEFT_ALONE, SHUTDOWN_ALL, SHUTDOWN_STOP_LIMIT, SITE_TROUBLES, protection,
+};
 pub use results::{execution_status, exit_status};
 pub use run::{Options, Report, left_alone, report, schedule, unmanaged_on};
 pub use score_rows::ScoreRow;

@@ -231,6 +231,13 @@ impl Plan {
 }
 
 impl Action {
+    /// The host that a `migrate_to` sends its resource to.
+    #[must_use]
+    pub fn migration_target(&self) -> Option<&str> {
+        let attributes = (self.task() == "migrate_to").then_some(&self.attributes)?;
+        attributes.iter().find(|(name, _)| *name == "CRM_meta_migrate_target").map(|(_, target)| target)
+    }
+
     /// The key under which history and events know this action.
     #[must_use]
     pub fn operation_key(&self) -> Cow<'_, str> {

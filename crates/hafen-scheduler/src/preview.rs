@@ -137,6 +137,8 @@ pub fn preview(before: &Cib, after: &Cib, seconds: u64) -> Preview {
     gaps.retain(|gap| !(is_last_host && gap.is_standby()));
     warnings
         .retain(|warning| !known.contains(warning) && !gaps.iter().any(|gap| gap.to_string() == *warning));
+    let due = present.obstacle_warnings();
+    warnings.extend(changed.obstacle_warnings().into_iter().filter(|warning| !due.contains(warning)));
     for wait in corrections::read(before) {
         let is_delayed =
             |one: &Consequence| one.to.as_ref().is_some_and(|host| wait.delays(&one.subject, host));

@@ -130,6 +130,9 @@ pub const LEFT_ALONE: &str = "#left-alone";
 /// The attribute that `hafen shutdown --all` gives each host. While one has it, all resources are stopped.
 pub const SHUTDOWN_ALL: &str = "#shutdown-all";
 
+/// The attribute of `hafen shutdown --all --within`: how long each guest may take to shut down, in milliseconds.
+pub const SHUTDOWN_STOP_LIMIT: &str = "#shutdown-stop-limit";
+
 /// The attribute in which a host tells how running guests differ from their definitions: a line `RESOURCE TEXT` for each.
 pub const GUESTS_DIFFER: &str = "#guests-differ";
 

@@ -221,6 +221,7 @@ pub(crate) fn joiner(host: &Host, options: &Options, token: &Token, certificate_
         addresses: host.addresses.clone(),
         chosen: options.addresses.clone(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
+        manages_guest_nodes: true,
     }
 }
 

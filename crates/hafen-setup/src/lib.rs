@@ -6,6 +6,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 pub mod agreed;
+pub mod alerts;
 pub mod change;
 pub mod check;
 pub mod clock;

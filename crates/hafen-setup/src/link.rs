@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use hafen_client::Client;
+
 use crate::corosync_conf::{CorosyncConf, LINKS_MAXIMUM, Transport};
 use crate::host::Host;
 use crate::request::{PeerReply, PeerRequest};
@@ -48,6 +50,26 @@ fn there(
     Ok(Some(Added { link, addresses }))
 }
 
+/// With a second link the DLM needs SCTP. The next host to start it could not talk to those that still use TCP.
+fn refuse_running_dlm(host: &Host) -> Result<(), SetupError> {
+    let status = Client::connect(&host.paths.daemon_socket(), TIMEOUT).and_then(|mut client| client.status());
+    let is_dlm = |agent: &str| ["ocf:hafen:dlm", "ocf:pacemaker:controld"].contains(&agent);
+    match status
+        .into_iter()
+        .flat_map(|status| status.resources)
+        .find(|one| is_dlm(&one.agent) && !one.hosts.is_empty())
+    {
+        Some(dlm) => Err(SetupError::state(
+            "the DLM runs over TCP, which takes only one link",
+            format!(
+                "Stop {} with `hafen crm resource stop`, which stops the VMs that need it. Add the link, and start it again",
+                dlm.id
+            ),
+        )),
+        None => Ok(()),
+    }
+}
+
 /// Adds a link to all hosts, while the cluster runs. `chosen` gives the addresses that the network does not tell. One that is there
 /// is completed: whoever added it may have been interrupted.
 ///
@@ -73,6 +95,9 @@ pub fn add(host: &Host, text: &str, chosen: &BTreeMap<String, String>) -> Result
             format!("the cluster has {LINKS_MAXIMUM} links already"),
             "That is the limit",
         ));
+    }
+    if link == 1 {
+        refuse_running_dlm(host)?;
     }
     let mut addresses = BTreeMap::from([(host.name.clone(), own.address.to_string())]);
     let unknown = |name: &str, why: String| {

@@ -105,6 +105,13 @@ pub enum PeerRequest {
         /// What is asked.
         question: Question,
     },
+    /// Deliver this alert. Earlier versions of hafen do not know this.
+    Alert {
+        /// The name of its target.
+        target: String,
+        /// The message.
+        message: Box<hafen_operations::alerts::Message>,
+    },
     /// Do you manage remote nodes? Earlier versions of hafen do not know this.
     ServesRemoteNodes,
     /// About networks and storage. Earlier versions of hafen do not know this.
@@ -334,6 +341,9 @@ pub struct Joiner {
     pub chosen: BTreeMap<u8, String>,
     /// Its version of Hafen.
     pub version: String,
+    /// Whether it manages remote nodes and bundles. Earlier versions of hafen do not say that.
+    #[serde(default)]
+    pub manages_guest_nodes: bool,
 }
 
 /// Keys of JSON are texts, and a message that names its kind within itself is read by way of them.
@@ -423,6 +433,7 @@ mod tests {
     #[test]
     fn a_joiner_s_addresses_arrive() {
         let joiner = Joiner {
+            manages_guest_nodes: true,
             secret: "s".into(),
             name: "host2".into(),
             certificate_request: String::new(),

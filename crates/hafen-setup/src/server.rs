@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use crate::alerts::Deliver;
 use crate::comeback;
 use crate::corosync_conf::{CorosyncConf, NodeEntry};
 use crate::host::Host;
@@ -25,6 +26,7 @@ const WELCOME_BYTES_MAXIMUM: usize = 4 << 20;
 #[derive(Debug)]
 pub struct Service {
     source: Source,
+    deliver: Deliver,
 }
 
 #[derive(Debug)]
@@ -46,8 +48,14 @@ impl Service {
         Self::with(Source::Told(Box::new(host)))
     }
 
+    /// The same, which delivers alerts for other hosts.
+    #[must_use]
+    pub fn delivering(self, deliver: Deliver) -> Self {
+        Self { deliver, ..self }
+    }
+
     fn with(source: Source) -> Self {
-        let service = Self { source };
+        let service = Self { source, deliver: |_, _, _| Err("this host sends no alerts".to_owned()) };
         // Keeps the list of hosts while it can be read.
         let _ = roster::now(service.paths());
         service
@@ -93,6 +101,11 @@ impl Service {
             PeerRequest::PacemakerCib => Ok(PeerReply::PacemakerCib { xml: switch_over::saved_cib(&host)? }),
             PeerRequest::Vm { question } => migration::answer(&host, &question),
             PeerRequest::Site { question } => Ok(PeerReply::Site { answer: site::answer(&host, question)? }),
+            PeerRequest::Alert { target, message } => {
+                let cib = site::cluster(&host)?.cib(false).map_err(|failure| failure.to_string());
+                let sent = cib.and_then(|cib| (self.deliver)(&cib, &target, &message));
+                sent.map(|()| PeerReply::Done).map_err(|why| SetupError::state(why, ""))
+            }
             PeerRequest::ServesRemoteNodes => Ok(PeerReply::Done),
             PeerRequest::Files => Ok(PeerReply::Files { files: agreed::list(&host)? }),
             PeerRequest::FetchFile { path } => Ok(PeerReply::File { content: agreed::fetch(&host, &path)? }),
@@ -125,6 +138,8 @@ impl Service {
         renewal::must_not_run(&host)?;
         match &request {
             JoinRequest::Join(_) => {
+                let cib = site::cluster(&host).ok().and_then(|mut cluster| cluster.cib(false).ok());
+                cib.map_or(Ok(()), |cib| remote::must_manage_nodes(joiner, &cib))?;
                 let node = new_node(&host, &conf, joiner, admission.id)?;
                 let welcome = welcome(&host, &conf, &node, joiner)?;
                 tokens.bind(&admission, &key, &joiner.name, node.id)?;

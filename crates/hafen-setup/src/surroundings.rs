@@ -33,6 +33,29 @@ pub fn processes_named(paths: &Paths, wanted: &str) -> Vec<u32> {
     named.filter_map(|(folder, _)| folder.file_name()?.to_str()?.parse().ok()).collect()
 }
 
+/// Ends Pacemaker without giving it the time to stop resources. Returns how many processes it had.
+///
+/// # Errors
+/// When one cannot be ended.
+pub fn kill_pacemaker(paths: &Paths) -> Result<usize, SetupError> {
+    // The first one would restart the others. The kernel cuts names off after 15 letters.
+    let names = [
+        "pacemakerd",
+        "pacemaker-contr",
+        "pacemaker-execd",
+        "pacemaker-fence",
+        "pacemaker-sched",
+        "pacemaker-attrd",
+        "pacemaker-based",
+    ];
+    let all: Vec<u32> = names.iter().flat_map(|name| processes_named(paths, name)).collect();
+    for pid in &all {
+        hafen_sys::kill_process(*pid, hafen_sys::Signal::KILL)
+            .map_err(SetupError::system("end", format!("process {pid}")))?;
+    }
+    Ok(all.len())
+}
+
 /// Whether Pacemaker runs on this host. Hafen's tools of the same names do not count.
 pub fn pacemaker_runs(paths: &Paths) -> bool {
     let is_hafen =
@@ -93,8 +116,8 @@ pub fn warnings(host: &Host) -> Vec<String> {
     let mut all = Vec::new();
     if pacemaker_runs(&host.paths) {
         all.push(
-            "Pacemaker runs beside Hafen, and may start resources a second time. Do not stop it the usual way, which \
-             stops them: run `pkill -KILL ^pacemaker`"
+            "Pacemaker runs beside Hafen, and may start resources a second time. A normal stop would \
+             stop them: run `hafen switch-over kill-pacemaker`"
                 .to_owned(),
         );
     }

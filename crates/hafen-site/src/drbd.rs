@@ -36,8 +36,8 @@ impl Mirror {
 /// Who keeps a host with old data from using them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Guard {
-    /// DRBD's own scripts, for a promotable clone. They differ by the kernel's major version of DRBD.
-    Scripts(u32),
+    /// DRBD's own scripts, for a promotable clone.
+    Scripts,
     /// Hafen, for a volume of a pool.
     Hafen,
 }
@@ -47,20 +47,22 @@ pub fn path(name: &str) -> String {
     format!("{FOLDER}/hafen-{name}.res")
 }
 
-/// The text of that file. `disk` gives the backing device of a host.
+/// The text of that file. `disk` gives the backing device of a host, and `version` is the major version of the kernel's DRBD.
 pub fn resource(
     name: &str,
     minor: u16,
     mirror: &Mirror,
     disk: &dyn Fn(&str) -> String,
     guard: Guard,
+    version: u32,
 ) -> String {
     let fencing = "        fencing resource-and-stonith;\n";
+    let (in_net, in_disk) = if version >= 9 { (fencing, "") } else { ("", fencing) };
     let handlers = match guard {
-        Guard::Scripts(9..) => {
+        Guard::Scripts if version >= 9 => {
             "fence-peer \"/usr/lib/drbd/crm-fence-peer.9.sh\";\n        unfence-peer \"/usr/lib/drbd/crm-unfence-peer.9.sh\";".to_owned()
         }
-        Guard::Scripts(_) => {
+        Guard::Scripts => {
             "fence-peer \"/usr/lib/drbd/crm-fence-peer.sh\";\n        after-resync-target \"/usr/lib/drbd/crm-unfence-peer.sh\";".to_owned()
         }
         Guard::Hafen => format!("fence-peer \"{HANDLER} fence-peer\";"),
@@ -69,10 +71,10 @@ pub fn resource(
         .sync_rate
         .map(|mib| format!("        c-max-rate {mib}M;\n        resync-rate {mib}M;\n"))
         .unwrap_or_default();
-    // DRBD 9 has moved `fencing` to `net`, and still reads it here. A split brain disconnects, which is DRBD's default.
+    // A split brain disconnects, which is DRBD's default.
     let mut text = format!(
-        "resource {name} {{\n    device minor {minor};\n    meta-disk internal;\n    net {{\n        protocol C;\n    }}\n    \
-         disk {{\n{fencing}        on-io-error detach;\n        c-fill-target 1M;\n{rate}    }}\n    \
+        "resource {name} {{\n    device minor {minor};\n    meta-disk internal;\n    net {{\n        protocol C;\n{in_net}    }}\n    \
+         disk {{\n{in_disk}        on-io-error detach;\n        c-fill-target 1M;\n{rate}    }}\n    \
          options {{\n        on-no-data-accessible suspend-io;\n    }}\n    \
          handlers {{\n        {handlers}\n        split-brain \"{HANDLER} split-brain\";\n    }}\n"
     );

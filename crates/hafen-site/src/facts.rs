@@ -25,12 +25,18 @@ pub enum Manager {
 /// Texts by their absolute paths.
 pub type Files = BTreeMap<String, String>;
 
+/// It rises when the same site file leads to other work. The host that asks and the host that works must come to the same plan, so they
+/// use the lower of their levels.
+pub const LEVEL: u32 = 1;
+
 /// What a host has. Fields that are added have defaults.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Facts {
     /// Its name.
     pub host: String,
+    /// The [`LEVEL`] at which its work is planned.
+    pub level: u32,
     /// Its address on each link of the cluster.
     pub cluster: Vec<IpAddr>,
     /// Who configures its network.
@@ -45,6 +51,8 @@ pub struct Facts {
     pub enabled: BTreeSet<String>,
     /// Those of them that run.
     pub active: BTreeSet<String>,
+    /// Those of them that are installed, and not masked.
+    pub unmasked: BTreeSet<String>,
     /// Its interfaces as they are now.
     pub links: BTreeMap<String, Link>,
     /// The links of the cluster that reach each other without a router.
@@ -75,6 +83,8 @@ pub struct Facts {
     pub replicas: BTreeMap<String, Replica>,
     /// The devices that the site file names for them, by their paths.
     pub backing: BTreeMap<String, Disk>,
+    /// The names of these devices that no reboot changes.
+    pub stable_names: BTreeSet<String>,
 }
 
 /// Debian's packages, each with a file by which it is known.
@@ -94,8 +104,19 @@ pub const PACKAGES: [(&str, &str); 12] = [
 ];
 
 /// The services that matter here.
-pub const UNITS: [&str; 8] =
-    ["networking", "systemd-networkd", "iscsid", "open-iscsi", "multipathd", "dlm", "lvmlockd", "lvmlocks"];
+pub const UNITS: [&str; 11] = [
+    "networking",
+    "systemd-networkd",
+    "iscsid",
+    "open-iscsi",
+    "multipathd",
+    "dlm",
+    "lvmlockd",
+    "lvmlocks",
+    "o2cb",
+    "ocfs2",
+    "drbd",
+];
 
 /// An interface as the kernel has it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::Path;
 
-use crate::facts::Files;
+use crate::facts::{Facts, Files};
 use crate::files::fits;
 use crate::interfaces::{Configured, MIIMON_MS, bond_mode, bottom_up, complete};
 use crate::{FileChange, Interface, Interfaces, Kind};
@@ -266,6 +266,9 @@ impl Stanzas {
             {
                 (one.kind, one.below) = (Kind::Vlan(id.parse().ok()?), [(*on).to_owned()].into());
             }
+            ("post-up", ["ip", "link", "set", "dev", own, "mtu", mtu])
+                if *own == name && one.mtu == mtu.parse().ok() => {}
+            ("bridge-hw", [port]) if one.below.first().is_some_and(|first| first == port) => {}
             ("post-down", ["ip", "link", "delete", own]) if *own == name => {}
             ("netmask" | "network" | "broadcast", _)
             | ("bridge-fd" | "bridge-maxwait" | "dad-attempts", ["0"]) => {}
@@ -275,7 +278,26 @@ impl Stanzas {
     }
 }
 
-fn stanzas(name: &str, one: &Interface) -> String {
+/// Lines that make up for what ifupdown and bridge-utils leave out.
+fn additions(name: &str, one: &Interface, facts: &Facts) -> Vec<String> {
+    // The method `dhcp` has no option `mtu`.
+    let mtu = one.mtu.filter(|_| one.dhcp).map(|mtu| format!("post-up ip link set dev {name} mtu {mtu}"));
+    // A bridge gets a made-up MAC address, which DHCP servers and filtering switches do not know. One that exists keeps what it has.
+    let is_named = one.lines(EXTRA).iter().any(|line| line.replace('_', "-").starts_with("bridge-hw"));
+    let has_mac_of = |port: &String| match facts.links.get(name) {
+        None => one.dhcp || !one.addresses.is_empty(),
+        Some(bridge) => facts.links.get(port).is_some_and(|port| port.mac == bridge.mac),
+    };
+    let was_written =
+        |line: &String| facts.files.get(OWN).is_some_and(|text| text.lines().any(|own| own.trim() == line));
+    let port = one.below.first().filter(|_| matches!(one.kind, Kind::Bridge { .. }) && !is_named);
+    let mac = port.and_then(|port| {
+        Some(format!("bridge_hw {port}")).filter(|line| has_mac_of(port) || was_written(line))
+    });
+    mtu.into_iter().chain(mac).filter(|_| facts.level > 0).collect()
+}
+
+fn stanzas(name: &str, one: &Interface, facts: &Facts) -> String {
     let extra = one.lines(EXTRA);
     let (passed, further) =
         extra.split_at(extra.iter().position(|line| line.starts_with("iface ")).unwrap_or(extra.len()));
@@ -305,6 +327,7 @@ fn stanzas(name: &str, one: &Interface) -> String {
         _ => Vec::new(),
     };
     options.extend(one.mtu.map(|mtu| format!("mtu {mtu}")));
+    options.extend(additions(name, one, facts));
     let mut gateways = one.gateways.clone();
     let mut methods: Vec<(&str, Vec<String>)> = Vec::from_iter(one.dhcp.then(|| ("inet dhcp", Vec::new())));
     for cidr in &one.addresses {
@@ -364,7 +387,8 @@ fn without(text: &str, names: &BTreeSet<String>) -> String {
 }
 
 /// What writes `wanted` to Hafen's file, and takes `taken` out of all others.
-pub(crate) fn changes(files: &Files, wanted: &Interfaces, taken: &BTreeSet<String>) -> Vec<FileChange> {
+pub(crate) fn changes(facts: &Facts, wanted: &Interfaces, taken: &BTreeSet<String>) -> Vec<FileChange> {
+    let files = &facts.files;
     // ifenslave and bridge-utils bring their ports up.
     let needs_stanza = |name: &&String| {
         let (one, master) =
@@ -372,8 +396,11 @@ pub(crate) fn changes(files: &Files, wanted: &Interfaces, taken: &BTreeSet<Strin
         let is_plain = one.kind == Kind::Card && one.extra.is_empty();
         !master.is_some_and(|master| is_plain && (one.mtu.is_none() || matches!(master.kind, Kind::Bond(_))))
     };
-    let body: String =
-        bottom_up(wanted).into_iter().filter(needs_stanza).map(|name| stanzas(name, &wanted[name])).collect();
+    let body: String = bottom_up(wanted)
+        .into_iter()
+        .filter(needs_stanza)
+        .map(|name| stanzas(name, &wanted[name], facts))
+        .collect();
     let used = in_use(files);
     let is_included =
         used.iter().flat_map(|path| sources(path, &files[*path])).any(|pattern| includes(&pattern, OWN));

@@ -62,7 +62,7 @@ pub struct Interface {
     pub dhcp: bool,
     /// Default gateways.
     pub gateways: BTreeSet<IpAddr>,
-    /// Its MTU, unless that is the default.
+    /// Its MTU, unless it would have the default anyway.
     pub mtu: Option<u32>,
     /// Lines that are passed on as they are, by `ifupdown`, `network` or `netdev`.
     pub extra: BTreeMap<&'static str, Vec<String>>,
@@ -116,10 +116,22 @@ pub(crate) fn bottom_up(all: &Interfaces) -> Vec<&String> {
     order
 }
 
-/// Adds the cards that are only named as ports, and gives each interface the MTU that those above it need.
+/// An interface without a section: a VLAN if it has a name like `eno1.30`, or else a card.
+fn by_name(name: &str) -> Interface {
+    match name.rsplit_once('.').map(|(on, id)| (on, id.parse())) {
+        Some((on, Ok(id @ 1..=4094))) => {
+            Interface { kind: Kind::Vlan(id), below: [on.to_owned()].into(), ..Interface::default() }
+        }
+        _ => Interface::default(),
+    }
+}
+
+/// Adds the interfaces that are only named as ports, and gives each the MTU that those above it need.
 pub(crate) fn complete(all: &mut Interfaces) {
-    for lower in all.values().flat_map(|one| one.below.clone()).collect::<Vec<_>>() {
-        all.entry(lower).or_default();
+    for _ in 0..LAYERS_MAXIMUM {
+        for lower in all.values().flat_map(|one| one.below.clone()).collect::<Vec<_>>() {
+            all.entry(lower).or_insert_with_key(|name| by_name(name));
+        }
     }
     for name in bottom_up(all).into_iter().rev().cloned().collect::<Vec<_>>() {
         let Interface { below, mtu, .. } = all[&name].clone();
@@ -128,7 +140,28 @@ pub(crate) fn complete(all: &mut Interfaces) {
             lower.mtu = lower.mtu.max(mtu.filter(|mtu| *mtu > MTU_DEFAULT));
         }
     }
-    all.values_mut().for_each(|one| one.mtu = one.mtu.filter(|mtu| *mtu != MTU_DEFAULT));
+    // An interface inherits the MTU below it, so the default is only left out where that is the default, too.
+    for name in bottom_up(all).into_iter().cloned().collect::<Vec<_>>() {
+        let inherits = all[&name].below.iter().any(|lower| is_raised(all, lower));
+        all.entry(name).and_modify(|one| one.mtu = one.mtu.filter(|mtu| inherits || *mtu != MTU_DEFAULT));
+    }
+}
+
+/// Whether an interface has, or inherits, an MTU above the default.
+fn is_raised(all: &Interfaces, name: &String) -> bool {
+    let mut open = BTreeSet::from([name]);
+    for _ in 0..LAYERS_MAXIMUM {
+        if open.iter().any(|name| all[*name].mtu > Some(MTU_DEFAULT)) {
+            return true;
+        }
+        open = open
+            .into_iter()
+            .map(|name| &all[name])
+            .filter(|one| one.mtu.is_none())
+            .flat_map(|one| &one.below)
+            .collect();
+    }
+    false
 }
 
 /// What a network manager's files say.

@@ -13,6 +13,7 @@ mod health;
 pub mod ifupdown;
 mod interfaces;
 mod iscsi;
+pub mod lvm;
 mod model;
 mod multipath;
 mod network;

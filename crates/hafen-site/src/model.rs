@@ -1,6 +1,7 @@
 //! What a site file says.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 use crate::drbd::Mirror;
 use crate::{Interfaces, Portal};
@@ -14,6 +15,8 @@ pub struct Site {
     pub hosts: BTreeMap<String, Interfaces>,
     /// The hosts with the role `san`: none, or two. They provide LUNs, and run no VMs.
     pub san_hosts: BTreeSet<String>,
+    /// Each host's address in the network for migrations, if there is one.
+    pub migration_addresses: BTreeMap<String, IpAddr>,
     /// The iSCSI targets.
     pub iscsi: BTreeMap<String, Iscsi>,
     /// The LUNs, by their names in `/dev/mapper`.
@@ -22,6 +25,8 @@ pub struct Site {
     pub devices: BTreeMap<String, Vec<(String, String)>>,
     /// Where the disks of VMs live.
     pub pools: BTreeMap<String, Pool>,
+    /// The password for the site's own SAN, if no host has one yet.
+    pub(crate) new_password: Option<String>,
     /// The line of each section and key, as in `bond.bond0` and `bond.bond0.ports`.
     pub(crate) lines: BTreeMap<String, usize>,
 }
@@ -35,6 +40,8 @@ pub struct Iscsi {
     pub target: Option<String>,
     /// For CHAP: the user, and the file with the password.
     pub chap: Option<(String, String)>,
+    /// The site file says `chap = false`.
+    pub is_open: bool,
 }
 
 /// A disk that all hosts reach by several paths. It is found by its WWID, or by its number on a SAN.

@@ -30,7 +30,7 @@ pub(crate) fn found<'a>(site: &Site, name: &str, facts: &'a Facts) -> Vec<(&'a S
 }
 
 /// A LUN's own section outranks `overrides`, and the built-in entries for vendors, which outrank `defaults`.
-fn text(site: &Site, wwids: &BTreeMap<&String, &String>) -> String {
+fn text(site: &Site, wwids: &BTreeMap<&String, &String>, level: u32) -> String {
     let block = |kind: &str, pairs: Vec<(&str, &str)>| {
         let lines: String = pairs.iter().map(|(key, value)| format!("        {key} \"{value}\"\n")).collect();
         format!("    {kind} {{\n{lines}    }}\n")
@@ -42,7 +42,13 @@ fn text(site: &Site, wwids: &BTreeMap<&String, &String>) -> String {
     let maps = wwids.iter().map(|(name, wwid)| {
         block("multipath", vec![("wwid", wwid), ("alias", name), ("no_path_retry", "queue")])
     });
-    let sections = [("devices", devices.collect::<String>()), ("multipaths", maps.collect())];
+    // Without this, I/O fails if multipathd restarts while the paths are away.
+    let defaults = if wwids.is_empty() || level == 0 { "" } else { "    queue_without_daemon \"yes\"\n" };
+    let sections = [
+        ("defaults", defaults.to_owned()),
+        ("devices", devices.collect::<String>()),
+        ("multipaths", maps.collect()),
+    ];
     sections
         .iter()
         .filter(|(_, body)| !body.is_empty())
@@ -66,6 +72,18 @@ pub(crate) fn work(site: &Site, facts: &Facts, logs_in: bool, findings: &mut Fin
     for name in site.luns.keys() {
         let line = site.line("lun", name, "");
         match found(site, name, facts)[..] {
+            [] if site.luns[name]
+                .wwid
+                .as_ref()
+                .is_some_and(|wwid| ["eui.", "uuid.", "nvme."].iter().any(|form| wwid.starts_with(form))) =>
+            {
+                findings.error(
+                    line,
+                    "",
+                    format!("the LUN {name} is an NVMe namespace"),
+                    "Use a LUN of iSCSI, Fibre Channel or SAS",
+                );
+            }
             [] if logs_in => work.reasons.push(format!("the LUN {name} is looked for after the log-in")),
             [] => {
                 let seen = listed(facts.disks.iter().map(|(wwid, disk)| {
@@ -121,7 +139,7 @@ pub(crate) fn work(site: &Site, facts: &Facts, logs_in: bool, findings: &mut Fin
     if wwids.len() < site.luns.len() {
         return work;
     }
-    let body = Some(text(site, &wwids)).filter(|text| !text.is_empty());
+    let body = Some(text(site, &wwids, facts.level)).filter(|text| !text.is_empty());
     if let Some(file) = FileChange::of_own(&facts.files, OWN_FILE, body.as_deref()) {
         let how = if file.overwrites {
             "was edited by hand"

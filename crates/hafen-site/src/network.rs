@@ -64,7 +64,7 @@ fn applied(files: &Files, changes: &[FileChange]) -> Files {
 }
 
 /// A manager's changes of its files: for the interfaces that are wanted, and those that are taken over.
-type Writer = fn(&Files, &Interfaces, &BTreeSet<String>) -> Vec<FileChange>;
+type Writer = fn(&Facts, &Interfaces, &BTreeSet<String>) -> Vec<FileChange>;
 
 struct Change<'a> {
     site: &'a Site,
@@ -102,10 +102,15 @@ pub(crate) fn work(site: &Site, facts: &Facts, findings: &mut Findings) -> Work 
     };
     let in_the_way = old.interfaces.iter().filter(|(_, one)| is_in_the_way(one)).map(|(name, _)| name);
     let taken: BTreeSet<String> = wanted.keys().chain(&old.own).chain(in_the_way).cloned().collect();
-    let mut files = write(&facts.files, wanted, &taken);
+    let mut files = write(facts, wanted, &taken);
     let new = configured(facts, &applied(&facts.files, &files));
     let change = Change { site, facts, wanted, old, new };
     let changed = change.compare(&taken, &mut work.reasons);
+    if work.reasons.is_empty() && files.iter().any(networkd::begins_to_keep_addresses) {
+        work.reasons.push(
+            "a restart of systemd-networkd removes the addresses of the cluster's resources".to_owned(),
+        );
+    }
     // Files that mean the same stay as the administrator wrote them.
     if work.reasons.is_empty() && !files.iter().any(|file| file.overwrites) {
         files.clear();

@@ -15,6 +15,8 @@ const OWN: &str = "/etc/systemd/network/00-hafen-";
 const NO_LOCAL: &str = "LinkLocalAddressing=no";
 const NOT_AWAITED: &str = "RequiredForOnline=no";
 const NO_CARRIER: &str = "ConfigureWithoutCarrier=yes";
+/// networkd removes the addresses that it has not set itself when it restarts, as in each upgrade of systemd.
+const KEEP: &str = "KeepConfiguration=static";
 
 type Sections = Vec<(String, Vec<(String, String)>)>;
 
@@ -157,8 +159,8 @@ pub fn read(facts: &Facts, files: &Files) -> Configured {
                     }
                     ("Link", _) if is_bare && format!("{key}={value}") == NOT_AWAITED => {}
                     ("Link", "MTUBytes") => one.mtu = Some(value.parse().ok()?),
-                    ("Network", _) if [NO_LOCAL, NO_CARRIER].contains(&format!("{key}={value}").as_str()) => {
-                    }
+                    ("Network", _)
+                        if [NO_LOCAL, NO_CARRIER, KEEP].contains(&format!("{key}={value}").as_str()) => {}
                     _ => return None,
                 }
                 Some(())
@@ -191,7 +193,7 @@ fn netdev(name: &str, one: &Interface) -> Option<String> {
     Some(format!("[NetDev]\nName={name}\nKind={}\n{mtu}{own}\n{extra}", one.kind.word()))
 }
 
-fn network(name: &str, all: &Interfaces) -> String {
+fn network(name: &str, all: &Interfaces, level: u32) -> String {
     let one = &all[name];
     let mut lines = vec!["[Match]".to_owned(), format!("Name={name}")];
     lines.extend(one.mtu.map(|mtu| format!("[Link]\nMTUBytes={mtu}")));
@@ -208,7 +210,8 @@ fn network(name: &str, all: &Interfaces) -> String {
     lines.extend(one.gateways.iter().map(|gateway| format!("Gateway={gateway}")));
     match (one.addresses.is_empty(), one.dhcp) {
         // Corosync cannot start without its address.
-        (false, _) => lines.push(NO_CARRIER.to_owned()),
+        (false, _) if level == 0 => lines.push(NO_CARRIER.to_owned()),
+        (false, _) => lines.extend([NO_CARRIER, KEEP].map(str::to_owned)),
         (true, false) => lines.push(format!("{NO_LOCAL}\n[Link]\n{NOT_AWAITED}")),
         _ => {}
     }
@@ -216,12 +219,21 @@ fn network(name: &str, all: &Interfaces) -> String {
     lines.join("\n") + "\n"
 }
 
+/// Whether a change gives one of Hafen's files the line that keeps foreign addresses.
+pub(crate) fn begins_to_keep_addresses(file: &FileChange) -> bool {
+    file.before
+        .as_ref()
+        .zip(file.after.as_ref())
+        .is_some_and(|(before, after)| after.contains(KEEP) && !before.contains(KEEP))
+}
+
 /// What writes Hafen's files for `wanted`, and removes the other files that are only about `taken`.
-pub(crate) fn changes(files: &Files, wanted: &Interfaces, taken: &BTreeSet<String>) -> Vec<FileChange> {
+pub(crate) fn changes(facts: &Facts, wanted: &Interfaces, taken: &BTreeSet<String>) -> Vec<FileChange> {
+    let files = &facts.files;
     let mut own: BTreeMap<String, Option<String>> =
         files.keys().filter(|path| path.starts_with(OWN)).map(|path| (path.clone(), None)).collect();
     for (name, one) in wanted {
-        own.insert(format!("{OWN}{name}.network"), Some(network(name, wanted)));
+        own.insert(format!("{OWN}{name}.network"), Some(network(name, wanted, facts.level)));
         own.insert(format!("{OWN}{name}.netdev"), netdev(name, one));
     }
     let others = ending_in(files, ".network").chain(ending_in(files, ".netdev")).filter(|(path, all)| {

@@ -61,7 +61,7 @@ pub fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut Findin
     let (network, none) = (network::work(site, facts, findings), Work::default);
     if site.san_hosts.contains(&facts.host) {
         let [replication, sync] = san::work(site, facts, secrets, findings);
-        return [network, replication, sync, none(), none(), none()];
+        return [network, replication, sync, none(), none(), pools::host_settings(site, facts, findings)];
     }
     // A LUN that is new on the site's own SAN appears once that has it.
     let is_coming = site.served().any(|(name, ..)| multipath::found(site, name, facts).is_empty());
@@ -77,7 +77,9 @@ pub fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut Findin
 
 /// Compares a site with the hosts that answered, of which the one that asks comes first. `erase` names the LUNs whose content may be destroyed.
 pub fn plan(site: &Site, hosts: &[Facts], cib: &Cib, erase: &[String]) -> Plan {
-    let secrets: Secrets = hosts.iter().rev().flat_map(|facts| facts.passwords.clone()).collect();
+    let new = site.new_password.clone().map(|password| (san::PASSWORD_FILE.to_owned(), password));
+    let secrets: Secrets =
+        new.into_iter().chain(hosts.iter().rev().flat_map(|facts| facts.passwords.clone())).collect();
     let mut plan = Plan {
         findings: Findings::default(),
         works: Vec::new(),

@@ -12,10 +12,8 @@ pub use resources::{add_locks, configure, resource, users};
 use crate::facts::{Content, Facts};
 use crate::finding::listed;
 use crate::plan::needs_package;
-use crate::{FileChange, Findings, PoolKind, Site, Step, Work, multipath};
+use crate::{Findings, PoolKind, Site, Step, Work, lvm, multipath};
 
-/// LVM's configuration.
-pub const LVM_CONF: &str = "/etc/lvm/lvm.conf";
 /// The services that the cluster runs instead of systemd.
 const LOCK_UNITS: [&str; 3] = ["lvmlocks", "lvmlockd", "dlm"];
 /// File systems that several hosts can mount.
@@ -24,28 +22,6 @@ const SHARED: [&str; 8] = ["nfs", "nfs4", "ocfs2", "gfs2", "ceph", "cifs", "fuse
 const SLOTS_MINIMUM: usize = 4;
 /// OCFS2's limit for the name of a cluster.
 const CLUSTER_LETTERS_MAXIMUM: usize = 16;
-
-/// lvm.conf with `use_lvmlockd = 1`.
-fn with_lvmlockd(text: &str) -> String {
-    let value = |line: &str| {
-        Some(
-            line.trim_start_matches(['#', ' ', '\t'])
-                .strip_prefix("use_lvmlockd")?
-                .trim()
-                .strip_prefix('=')?
-                .trim()
-                .to_owned(),
-        )
-    };
-    let mut lines: Vec<&str> = text.split_inclusive('\n').collect();
-    let is_set = |line: &&str| value(line).is_some() && !line.trim_start().starts_with('#');
-    match lines.iter().position(is_set).or_else(|| lines.iter().position(|line| value(line).is_some())) {
-        Some(at) if is_set(&lines[at]) && value(lines[at]).is_some_and(|value| value.starts_with('1')) => {}
-        Some(at) => lines[at] = "\tuse_lvmlockd = 1\n",
-        None => lines.push("\nglobal {\n\tuse_lvmlockd = 1\n}\n"),
-    }
-    lines.concat()
-}
 
 /// Refuses a folder on which the cluster cannot mount `wanted`.
 fn mount_point(path: &str, wanted: &str, facts: &Facts, line: usize, findings: &mut Findings) {
@@ -71,9 +47,10 @@ fn mount_point(path: &str, wanted: &str, facts: &Facts, line: usize, findings: &
 }
 
 pub(crate) fn work(site: &Site, facts: &Facts, findings: &mut Findings) -> Work {
-    let (mut work, host) = (Work::default(), &facts.host);
+    let host = &facts.host;
     for (name, pool) in &site.pools {
         let line = site.line("pool", name, "");
+        warn_of_lasting_locks(&pool.folder(), facts, line, findings);
         let packages: &[&str] = match &pool.kind {
             PoolKind::Lvm { .. } => &["dlm-controld", "lvm2-lockd"],
             PoolKind::Ocfs2 { lun, path } => {
@@ -143,14 +120,15 @@ pub(crate) fn work(site: &Site, facts: &Facts, findings: &mut Findings) -> Work 
             needs_package(facts, package, line, findings);
         }
     }
-    if site.has_locks() {
-        let after = facts.files.get(LVM_CONF).map(|text| with_lvmlockd(text));
-        if let Some(change) =
-            FileChange::of(&facts.files, LVM_CONF, after).filter(|_| site.has_volume_groups())
-        {
-            work.reasons.push("LVM does not use lvmlockd".to_owned());
-            work.write(change);
-        }
+    host_settings(site, facts, findings)
+}
+
+/// LVM's configuration, and the services that only the cluster may start. The hosts of a SAN need these, too.
+pub(crate) fn host_settings(site: &Site, facts: &Facts, findings: &mut Findings) -> Work {
+    let (mut work, host) = (Work::default(), &facts.host);
+    lvm::work(site, facts, &mut work, findings);
+    let has_locks = site.has_locks() && !site.san_hosts.contains(host);
+    if has_locks {
         if facts.active.contains("dlm") && !facts.lockspaces.is_empty() {
             let what = "systemd has started the DLM, which then does not ask Hafen whether a host is fenced";
             findings.warning(0, host, what, "After the apply, reboot the hosts one after the other");
@@ -163,7 +141,36 @@ pub(crate) fn work(site: &Site, facts: &Facts, findings: &mut Findings) -> Work 
             work.steps.push(Step::run(format!("systemctl disable --no-reload{now} {}", units.join(" "))));
         }
     }
+    let has =
+        |kind: &str| site.pools.values().any(|pool| pool.word() == kind) && !site.san_hosts.contains(host);
+    // The administrator's own DRBD resources may need the service.
+    let owns_drbd = (has("drbd") || site.san_hosts.contains(host))
+        && facts.replicas.keys().all(|name| site.mirror(name).is_some());
+    let groups: [(&[&str], bool); 3] =
+        [(&LOCK_UNITS, has_locks), (&["ocfs2", "o2cb"], has("ocfs2")), (&["drbd"], owns_drbd)];
+    let units =
+        groups.into_iter().filter(|(_, applies)| *applies && facts.level > 0).flat_map(|(units, _)| units);
+    let units: Vec<&str> = units.copied().filter(|unit| facts.unmasked.contains(*unit)).collect();
+    if !units.is_empty() {
+        work.reasons.push(format!("systemd can start {}, which the cluster must control", listed(&units)));
+        work.steps.push(Step::run(format!("systemctl mask --no-reload {}", units.join(" "))));
+    }
     work
+}
+
+/// An NFS 3 server keeps the locks of a dead host until that has booted again.
+fn warn_of_lasting_locks(path: &str, facts: &Facts, line: usize, findings: &mut Findings) {
+    let Some((_, (_, _, options))) =
+        facts.mounts.iter().rfind(|(point, _)| Path::new(path).starts_with(point))
+    else {
+        return;
+    };
+    let has = |wanted: &[&str]| options.split(',').any(|option| wanted.contains(&option));
+    if has(&["vers=3"]) && !has(&["nolock", "local_lock=all", "local_lock=posix"]) {
+        let what =
+            format!("{path} is on NFS 3 with locks: the VMs of a lost host cannot start until it is back");
+        findings.warning(line, &facts.host, what, "Mount it with NFS 4, or with the option nolock");
+    }
 }
 
 /// A volume group or a file system that one host is to make.

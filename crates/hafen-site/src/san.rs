@@ -1,23 +1,46 @@
 //! A SAN of two hosts: DRBD under each LUN, and in the cluster a promotable clone for each, with a group of the target and its addresses.
 
+mod resources;
+
 use std::collections::BTreeSet;
 
-use hafen_cib::Cib;
-use hafen_cib::views::ResourceKind;
+pub use resources::configure;
+pub(crate) use resources::keep_off;
 
 use crate::drbd::{self, Guard};
 use crate::facts::{Content, Facts};
-use crate::files::checksum;
 use crate::plan::{Secrets, needs_package};
-use crate::pools::{MARK, statements};
 use crate::{FileChange, Findings, Iscsi, Served, Site, Step, Work, iscsi};
 
 /// The group of the target and its addresses. The ids of all other objects of the SAN begin with `san-`.
 pub const GROUP: &str = "san";
 /// The clone that logs the other hosts in.
 pub(crate) const INITIATOR: &str = "initiator-clone";
+/// Has the password that Hafen makes for a new SAN.
+pub const PASSWORD_FILE: &str = "/etc/hafen/san-password";
 
 impl Site {
+    /// Gives its own SAN a user and a password, if it names none. A SAN that `stored` has without them stays open, since its initiators
+    /// would be locked out. `password` counts unless a host has one already. Returns whether the site has changed.
+    pub fn protect_san(&mut self, stored: &Self, password: String) -> bool {
+        let Some((name, _)) = self.own_san().filter(|(_, san)| san.chap.is_none() && !san.is_open) else {
+            return false;
+        };
+        if stored
+            .own_san()
+            .is_some_and(|(_, san)| san.chap.as_ref().is_none_or(|(_, file)| file != PASSWORD_FILE))
+        {
+            return false;
+        }
+        let Ok(mut document) = self.text.parse::<toml_edit::DocumentMut>() else { return false };
+        document["iscsi"][name]["user"] = toml_edit::value("hafen");
+        document["iscsi"][name]["password_file"] = toml_edit::value(PASSWORD_FILE);
+        let Ok(site) = Self::read(document.to_string().as_bytes()) else { return false };
+        // Findings name the lines of the file that the user has.
+        *self = Self { lines: std::mem::take(&mut self.lines), new_password: Some(password), ..site };
+        true
+    }
+
     /// The LUNs that its own hosts provide: name, number, and what they consist of.
     pub fn served(&self) -> impl Iterator<Item = (&String, u16, &Served)> + Clone {
         self.luns.iter().filter_map(|(name, lun)| {
@@ -79,7 +102,8 @@ pub(crate) fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut
             number,
             &served.mirror,
             &|host| served.disks[host].clone(),
-            Guard::Scripts(facts.drbd_version),
+            Guard::Scripts,
+            facts.drbd_version,
         );
         let is_own = replica.is_some_and(|one| one.disk != "Diskless");
         let file = FileChange::of_own(&facts.files, &path, Some(&text));
@@ -202,125 +226,4 @@ pub(crate) fn guard_disks(site: &Site, facts: &Facts, erase: &[String], findings
             );
         }
     }
-}
-
-/// The SAN's resources and constraints in the crm language.
-fn text(site: &Site, cib: &Cib) -> String {
-    let Some((_, san)) = site.own_san() else { return String::new() };
-    let hosts = |operator: &str, joiner: &str| {
-        site.san_hosts.iter().map(|host| format!("#uname {operator} {host}")).collect::<Vec<_>>().join(joiner)
-    };
-    let place = |id: &str| {
-        let allowed = (!cib.property_boolean("symmetric-cluster"))
-            .then(|| format!("location san-may-{id} {id} rule 0: {}\n", hosts("eq", " or ")));
-        format!(
-            "location san-only-{id} {id} resource-discovery=never rule -inf: {}\n{}",
-            hosts("ne", " and "),
-            allowed.unwrap_or_default()
-        )
-    };
-    let (mut text, mut luns, mut first) = (String::new(), Vec::new(), None);
-    for (name, number, _) in site.served() {
-        let (id, clone) = (format!("san-drbd-{name}"), format!("san-drbd-{name}-clone"));
-        text += &format!(
-            "primitive {id} ocf:linbit:drbd params drbd_resource={name} op start timeout=240s op promote timeout=120s op demote timeout=90s \
-             op notify timeout=90s op stop timeout=100s op monitor interval=29s timeout=60s role=Promoted op monitor interval=31s timeout=60s role=Unpromoted\n\
-             clone {clone} {id} meta promotable=true promoted-max=1 clone-max=2 notify=true\n\
-             order san-after-{name} Mandatory: {clone}:promote {GROUP}:start\ncolocation san-with-{name} inf: {GROUP} {clone}:Promoted\n{}",
-            place(&clone)
-        );
-        if let Some(first) = &first {
-            text += &format!("colocation san-together-{name} inf: {clone}:Promoted {first}:Promoted\n");
-        }
-        first.get_or_insert(clone);
-        luns.push(format!("{number}=/dev/drbd{number}"));
-    }
-    let portals: Vec<String> = san.portals.iter().map(ToString::to_string).collect();
-    let chap = san
-        .chap
-        .as_ref()
-        .map(|(user, file)| format!(" user={user} password_file=\"{file}\""))
-        .unwrap_or_default();
-    let operations = "op start timeout=60s op stop timeout=60s op monitor interval=10s timeout=60s";
-    text += &format!(
-        "primitive san-target ocf:hafen:target params iqn=\"{}\" portals=\"{}\" luns=\"{}\"{chap} {operations}\n",
-        san.target.as_deref().unwrap_or_default(),
-        portals.join(" "),
-        luns.join(" ")
-    );
-    // The addresses come last and go first, so that no initiator finds a target without its LUNs.
-    let mut members = "san-target".to_owned();
-    for (number, address) in
-        (1..).zip(san.portals.iter().map(|portal| portal.0.ip()).collect::<BTreeSet<_>>())
-    {
-        text += &format!(
-            "primitive san-portal-{number} ocf:heartbeat:IPaddr2 params ip=\"{address}\" {operations}\n"
-        );
-        members += &format!(" san-portal-{number}");
-    }
-    text += &place(GROUP);
-    let digest = checksum(&text);
-    text + &format!(
-        "group {GROUP} {members} description=\"{MARK}, {}\" meta resource-stickiness=1000\n",
-        &digest[..8]
-    )
-}
-
-/// Makes the SAN's resources those of the site file. What was changed by hand stays until the site file changes.
-pub fn configure(site: &Site, cib: &mut Cib) -> Result<(), String> {
-    let (text, existing) = (text(site, cib), cib.document().by_id(GROUP));
-    let description = existing.map(|one| one.attribute("description").unwrap_or_default().to_owned());
-    match &description {
-        Some(own) if own.starts_with(MARK) => {}
-        Some(_) if !text.is_empty() => {
-            return Err(format!("the configuration has something else named {GROUP}"));
-        }
-        _ if text.is_empty() => return Ok(()),
-        _ => {}
-    }
-    let wanted: BTreeSet<&str> = text.lines().filter_map(|line| line.split(' ').nth(1)).collect();
-    let is_whole = wanted.iter().all(|id| cib.document().by_id(id).is_some());
-    if is_whole && description.is_some_and(|own| text.contains(&format!("\"{own}\""))) {
-        return Ok(());
-    }
-    statements(cib, &text)?;
-    let is_ours = |id: &str| {
-        id == GROUP
-            || id == "san-target"
-            || ["drbd", "portal", "only", "may", "after", "with", "together"]
-                .iter()
-                .any(|kind| id.starts_with(&format!("san-{kind}-")))
-    };
-    let gone: Vec<String> = hafen_crm::objects(cib)
-        .into_iter()
-        .map(|one| one.id)
-        .filter(|id| is_ours(id) && !wanted.contains(id.as_str()))
-        .collect();
-    hafen_crm::delete(cib, &gone).map(drop).map_err(|error| error.to_string())
-}
-
-/// Keeps the clones of the pools off the SAN's hosts.
-pub(crate) fn keep_off(site: &Site, cib: &mut Cib) -> Result<(), String> {
-    let clones = cib.primitives().filter_map(|one| one.parent()).filter(|one| {
-        one.kind() == ResourceKind::Clone && one.element().attribute("description") == Some(MARK)
-    });
-    let bans = clones.flat_map(|clone| {
-        site.san_hosts
-            .iter()
-            .map(move |host| (format!("san-off-{host}-{}", clone.id()), clone.id().to_owned(), host))
-    });
-    let bans: Vec<_> = bans.collect();
-    let all = cib.constraints().into_iter().flat_map(|all| all.children()).filter_map(|one| one.id());
-    let gone: Vec<String> = all
-        .filter(|id| id.starts_with("san-off-") && bans.iter().all(|(ban, ..)| ban != id))
-        .map(str::to_owned)
-        .collect();
-    for id in gone {
-        cib.delete_id(&id);
-    }
-    let missing = bans.iter().filter(|(id, ..)| cib.document().by_id(id).is_none());
-    let text: String = missing
-        .map(|(id, clone, host)| format!("location {id} {clone} resource-discovery=never -inf: {host}\n"))
-        .collect();
-    statements(cib, &text)
 }

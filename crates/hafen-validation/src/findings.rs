@@ -24,6 +24,9 @@ impl Findings {
     /// Holds a change against what the cluster reads, and against what agents say of themselves.
     pub fn of(before: &Cib, after: &Cib) -> Self {
         let mut found = Self { errors: new_errors(before, after), warnings: Vec::new() };
+        found
+            .errors
+            .extend(machines::new_duplicates(before, after).iter().map(|harm| format!("error: {harm}")));
         agents::check(before, after, &mut found);
         // Of its own what an agent says is clearer.
         let text = |finding: &checks::Finding| format!("{}; {}", finding.problem, finding.mend);
@@ -49,7 +52,10 @@ impl Findings {
         for (id, name, options) in meta_names(after).filter(|(id, name, _)| !known.contains(&(id, name))) {
             // Old names were told of with what they are today.
             let is_told = self.warnings.iter().any(|warning| warning.contains(name));
-            if options::find(options, name).is_some() || is_told || name == hafen_vm::DEFINITION {
+            if options::find(options, name).is_some()
+                || is_told
+                || [hafen_vm::DEFINITION, hafen_operations::STOPPED_UNTIL_BOOT].contains(&name)
+            {
                 continue;
             }
             if let Some(today) = hafen_crm::renamed_meta(name) {

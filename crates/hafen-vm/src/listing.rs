@@ -1,12 +1,13 @@
 //! What a host's hypervisor runs, matched against the cluster's VMs.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::Read;
 
-use hafen_cib::Cib;
 use hafen_cib::views::Resource;
+use hafen_cib::{Cib, Document};
 use serde::{Deserialize, Serialize};
 
-use crate::{DEFINITION, Guest, VmAgent, agent_name};
+use crate::{DEFINITION, DEFINITION_BYTES_MAXIMUM, VmAgent, XlConfig, agent_name, unpack};
 
 /// The name and UUID of a domain.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -17,9 +18,22 @@ pub struct DomainId {
     pub uuid: Option<String>,
 }
 
-impl From<Guest> for DomainId {
-    fn from(guest: Guest) -> Self {
-        Self { name: guest.name, uuid: guest.uuid }
+impl DomainId {
+    /// The domain of a definition that the cluster keeps, from the value of [`DEFINITION`].
+    pub fn unpack(packed: &str) -> Option<Self> {
+        let mut text = String::new();
+        unpack(packed).ok()?.take(4 * DEFINITION_BYTES_MAXIMUM as u64).read_to_string(&mut text).ok()?;
+        let text = text.trim_start_matches('\u{feff}').trim();
+        let [name, uuid] = if text.starts_with('<') {
+            let document = Document::parse(text).ok()?;
+            ["name", "uuid"].map(|key| Some(document.root().child(key)?.text().trim().to_owned()))
+        } else {
+            let config = XlConfig::parse(text);
+            ["name", "uuid"].map(|key| config.value(key).map(str::to_owned))
+        };
+        let uuid =
+            uuid.map(|uuid| uuid.trim().replace('-', "").to_lowercase()).filter(|uuid| !uuid.is_empty());
+        Some(Self { name: name?, uuid })
     }
 }
 
@@ -72,6 +86,30 @@ pub struct VmCopy {
     pub started: Option<u64>,
 }
 
+/// Why a VM is paused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Pause {
+    /// By a command such as `virsh suspend`.
+    User,
+    /// By the hypervisor, after a write has failed. Usually the storage is full.
+    IoError,
+    /// For another reason, or one that the hypervisor does not report.
+    #[serde(other)]
+    Other,
+}
+
+impl Pause {
+    /// The rest of a sentence that begins with "it is paused".
+    pub fn cause(self) -> &'static str {
+        match self {
+            Self::User => "by a user",
+            Self::IoError => "because its storage is full or has failed",
+            Self::Other => "by its hypervisor or a user",
+        }
+    }
+}
+
 /// The result of listing a host's domains.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Listing {
@@ -81,4 +119,7 @@ pub struct Listing {
     pub unknown: BTreeSet<String>,
     /// The names of the domains that belong to no resource.
     pub unprotected: BTreeSet<String>,
+    /// The resources whose domains are paused, including those that the request left out. Pauses of a start or a migration do not count.
+    #[serde(default)]
+    pub paused: BTreeMap<String, Pause>,
 }

@@ -6,6 +6,11 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use flate2::read::{GzDecoder, GzEncoder};
 
+/// The meta attribute that holds a VM's definition, as [`pack`] writes it.
+pub const DEFINITION: &str = "definition";
+/// Agents get it in one environment variable.
+pub const DEFINITION_BYTES_MAXIMUM: usize = 64 << 10;
+
 /// The value for a text.
 pub fn pack(text: &str) -> String {
     let mut bytes = Vec::new();

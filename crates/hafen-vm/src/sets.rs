@@ -40,13 +40,7 @@ pub(crate) fn values<'a>(element: Element<'a>, kind: &str) -> Vec<(&'a str, &'a 
 }
 
 /// Appends a set of named values to an element; nothing when there are none.
-pub(crate) fn append_set(
-    document: &mut Document,
-    parent: NodeId,
-    kind: &str,
-    id: &str,
-    pairs: &[(&str, &str)],
-) {
+pub fn append_set(document: &mut Document, parent: NodeId, kind: &str, id: &str, pairs: &[(&str, &str)]) {
     if pairs.is_empty() {
         return;
     }
@@ -58,7 +52,7 @@ pub(crate) fn append_set(
 }
 
 /// Appends operations with their intervals and timeouts.
-pub(crate) fn append_operations(
+pub fn append_operations(
     document: &mut Document,
     primitive: NodeId,
     resource: &str,

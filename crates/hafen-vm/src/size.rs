@@ -23,3 +23,19 @@ pub fn parse_mib(text: &str) -> Result<u64, String> {
 pub fn format_mib(mib: u64) -> String {
     if mib > 0 && mib.is_multiple_of(1024) { format!("{} GiB", mib / 1024) } else { format!("{mib} MiB") }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sizes_are_read_as_people_type_them() {
+        for (text, mib) in [("512", 512), ("4G", 4096), (" 1.5 GiB", 1536), ("20gb", 20480), ("1T", 1 << 20)]
+        {
+            assert_eq!(parse_mib(text), Ok(mib));
+        }
+        for text in ["", "G", "-1G", "1,5G", "4X", "99999999999999999999G"] {
+            assert!(parse_mib(text).is_err(), "{text}");
+        }
+    }
+}

@@ -38,7 +38,7 @@ test('a fix is a proposal where the configuration changes, and a page where the 
 });
 
 test('no message about a machine names an option of the command line', () => {
-  const all = texts('hafen-operations/src/guests', 'hafen-vm/src/recipe.rs', 'hafen-vm/src/guest.rs');
+  const all = texts('hafen-operations/src/guests', 'hafen-domain/src');
   const flagged = all.filter((text) => / --[a-z]/.test(text));
   expect(flagged.length).toBeGreaterThan(8);
   expect(flagged.map(inForm).filter((text) => / --[a-z]/.test(text))).toEqual([]);

@@ -6,13 +6,14 @@ use std::process::Command;
 use crate::common::sources;
 
 /// A crate may depend only on crates before it.
-const ORDER: [&str; 29] = [
+const ORDER: [&str; 30] = [
     "hafen-testing",
     "hafen-cib",
     "hafen-scheduler",
     "hafen-reports",
     "hafen-differential",
     "hafen-vm",
+    "hafen-domain",
     "hafen-crm",
     "hafen-site",
     "hafen-ownership",
@@ -38,11 +39,12 @@ const ORDER: [&str; 29] = [
     "hafen-cli",
 ];
 
-const PURE: [&str; 11] = [
+const PURE: [&str; 12] = [
     "hafen-cib",
     "hafen-scheduler",
     "hafen-reports",
     "hafen-vm",
+    "hafen-domain",
     "hafen-crm",
     "hafen-site",
     "hafen-ownership",

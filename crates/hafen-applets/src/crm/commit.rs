@@ -67,7 +67,17 @@ fn check_and_confirm(
     if !force {
         refuse_wrong_values(shell, &present, &wanted)?;
     }
-    let found = Findings::of(&present, &wanted);
+    let mut found = Findings::of(&present, &wanted);
+    if present.property_boolean("maintenance-mode")
+        && !wanted.property_boolean("maintenance-mode")
+        && shell.source()?.daemon().is_some()
+    {
+        let fenced =
+            preview_of(shell, &wanted)?.consequences.into_iter().filter(|one| one.verb.starts_with("Fence"));
+        found.errors.extend(fenced.map(|one| {
+            format!("error: the end of maintenance mode would fence {}. Bring it back first", one.subject)
+        }));
+    }
     found.errors.iter().chain(&found.warnings).for_each(|line| eprintln!("{line}"));
     // No cluster takes it in, whatever is forced.
     if conforms(&present) && !conforms(&wanted) {

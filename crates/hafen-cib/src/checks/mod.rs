@@ -104,6 +104,14 @@ pub fn check_watchdog(cib: &Cib, quorum_known_ms: u64) -> Option<Finding> {
     checker.findings.pop()
 }
 
+/// Checks only whether two hosts would fence each other at the same moment.
+#[must_use]
+pub fn check_fence_race(cib: &Cib) -> Option<Finding> {
+    let mut checker = Checker { cib, findings: Vec::new() };
+    quorum::double_shoot(&mut checker);
+    checker.findings.pop()
+}
+
 struct Checker<'a> {
     cib: &'a Cib,
     findings: Vec<Finding>,

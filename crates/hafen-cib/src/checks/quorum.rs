@@ -45,7 +45,7 @@ fn policy(checker: &mut Checker<'_>) {
 }
 
 /// Two hosts that shoot each other at once both die, unless one of them waits.
-fn double_shoot(checker: &mut Checker<'_>) {
+pub(super) fn double_shoot(checker: &mut Checker<'_>) {
     let cib = checker.cib;
     let hosts: Vec<&str> =
         cib.configured_nodes().filter(|node| node.node_type() == "member").map(|node| node.uname()).collect();

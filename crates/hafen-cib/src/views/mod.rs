@@ -17,7 +17,7 @@ pub use nodes::Node;
 pub use outlet::FixedOutlet;
 pub use pairs::{NO_RULES, Pairs, RuleHolds};
 pub(crate) use pairs::{follow, name_of};
-pub use resources::{Operation, Resource, ResourceKind};
+pub use resources::{Operation, Resource, ResourceKind, vm_timeout_ms};
 pub use status::{LrmOperation, LrmResource, NodeState, TransitionKey, TransitionMagic};
 
 #[cfg(test)]

@@ -181,12 +181,24 @@ impl<'a> Resource<'a> {
 
     /// The timeout of an operation that may not be configured, in milliseconds.
     pub fn operation_timeout_ms(self, name: &str, interval_ms: u64) -> u64 {
-        let configured = self.operation(name, interval_ms).and_then(|op| op.option("timeout"));
-        configured
-            .or_else(|| operation_default(self.cib, "timeout", NO_RULES))
-            .and_then(timeout)
-            .unwrap_or(20_000)
+        let own = self.operation(name, interval_ms).and_then(|op| op.own_option("timeout", NO_RULES));
+        let general = || operation_default(self.cib, "timeout", NO_RULES).and_then(timeout).unwrap_or(20_000);
+        own.and_then(timeout)
+            .unwrap_or_else(|| general().max(vm_timeout_ms(self.provider(), self.agent_type(), name)))
     }
+}
+
+/// The least timeout of an operation of Hafen's VM agents that has none of its own, and otherwise 0. The defaults for all resources are too
+/// short for a VM. The agent for libvirt ends a migration by itself when that makes no progress.
+pub fn vm_timeout_ms(provider: &str, agent: &str, operation: &str) -> u64 {
+    let seconds = match (provider, agent, operation) {
+        ("hafen", "libvirt", "migrate_to") => 24 * 3600,
+        ("hafen", "xen" | "qemu", "migrate_to") => 1200,
+        ("hafen", "libvirt" | "xen" | "qemu", "start" | "stop") => 180,
+        ("hafen", "libvirt" | "xen" | "qemu", "migrate_from") => 120,
+        _ => 0,
+    };
+    seconds * 1000
 }
 
 fn timeout(text: &str) -> Option<u64> {
@@ -254,11 +266,15 @@ impl<'a> Operation<'a> {
         self.option_with(name, NO_RULES)
     }
 
+    fn own_option(self, name: &str, rules: RuleHolds<'_>) -> Option<&'a str> {
+        self.element
+            .attribute(name)
+            .or_else(|| Pairs::of(self.element, "meta_attributes", None, rules).get(name))
+    }
+
     /// The same as [`Operation::option`], with rules judged by the caller.
     pub fn option_with(self, name: &str, rules: RuleHolds<'_>) -> Option<&'a str> {
-        let meta = || Pairs::of(self.element, "meta_attributes", None, rules).get(name);
-        let own = self.element.attribute(name).or_else(meta);
-        let set = own.or_else(|| operation_default(self.cib, name, rules));
+        let set = self.own_option(name, rules).or_else(|| operation_default(self.cib, name, rules));
         set.or_else(|| find(OPERATION_OPTIONS, name)?.default)
     }
 

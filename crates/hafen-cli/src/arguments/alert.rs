@@ -26,6 +26,9 @@ pub(crate) enum AlertCommand {
     Test {
         /// Name of the target (default: all enabled targets)
         name: Option<String>,
+        /// From each host of the cluster, since any may have to send
+        #[arg(long)]
+        all_hosts: bool,
     },
     /// Remove a target, and drop the messages that wait for it
     Remove {

@@ -98,8 +98,10 @@ pub(crate) enum SwitchOverCommand {
     },
     /// Go back to Pacemaker on this host. The cluster must be in maintenance mode
     ///
-    /// Pacemaker starts with the configuration that it had when it was stopped.
+    /// Pacemaker starts with the configuration that it had when it was stopped. What was changed in Hafen is shown, and saved in a file.
     Cancel,
+    /// End a Pacemaker that was started beside Hafen. Resources keep running
+    KillPacemaker,
 }
 
 #[derive(Debug, Subcommand)]

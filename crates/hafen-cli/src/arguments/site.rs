@@ -76,6 +76,12 @@ pub(crate) enum StorageCommand {
         #[arg(long)]
         json: bool,
     },
+    /// Free the volumes of a VM that does not start with "LV locked by other host", and try the start again
+    #[command(after_help = "Example:\n  hafen storage unlock web")]
+    Unlock {
+        /// The virtual machine
+        vm: String,
+    },
     /// Decide which host's copy of a replicated LUN or volume counts
     ///
     /// For a split brain, and for a host that is lost for good. What only the other host has written is lost. Run it on one of the two.

@@ -79,10 +79,25 @@ pub(crate) enum VmCommand {
         #[command(flatten)]
         how: Previewed,
     },
-    /// Take the hardware that a virtual machine runs with into its definition, such as a hot-plugged disk
+    /// Take the hardware that a virtual machine runs with into its definition, such as a hot-plugged network card
+    ///
+    /// Edits that wait for the next start are kept. The disks of libvirt's guests are taken over without this command.
     Accept {
         /// Name
         vm: String,
+        #[command(flatten)]
+        how: Previewed,
+    },
+    /// Choose the file that a virtual machine starts from, after a failure during a snapshot or the move of a disk
+    ///
+    /// The cluster refuses to start a machine whose disk may be outdated. `hafen status` names both files. No file is deleted.
+    #[command(after_help = "Example:\n  hafen vm resolve db --keep /srv/fast/db.qcow2")]
+    Resolve {
+        /// Name
+        vm: String,
+        /// The file that has the guest's last writes
+        #[arg(long, value_name = "FILE")]
+        keep: String,
         #[command(flatten)]
         how: Previewed,
     },
@@ -157,6 +172,9 @@ pub(crate) enum VmCommand {
     Stop {
         /// Name
         vm: String,
+        /// Start it again by itself after all hosts have booted, as after a power cut
+        #[arg(long)]
+        until_boot: bool,
     },
     /// Show to which hosts a virtual machine can move, and what would follow
     ///

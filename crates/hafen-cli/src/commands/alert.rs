@@ -23,7 +23,7 @@ pub(super) fn run(command: AlertCommand, connection: &Connection) -> anyhow::Res
         AlertCommand::Add { target, name, no_test } => {
             return add(transport(target)?, name, no_test, connection);
         }
-        AlertCommand::Test { name } => return test(name.as_deref(), connection),
+        AlertCommand::Test { name, all_hosts } => return test(name.as_deref(), all_hosts, connection),
         AlertCommand::List { json } => list(json, connection)?,
         AlertCommand::Remove { name } => {
             named(&configured(&open(connection)?.cib(false)?), &name)?;
@@ -120,6 +120,21 @@ fn add(
 }
 
 /// Sends a test message and prints the result. Returns whether it was delivered.
+fn test_from_others(target: &Target, status: &StatusReport) -> anyhow::Result<bool> {
+    let (name, now_ms) = (&target.name, u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap_or(0));
+    let others = status.hosts.iter().filter(|one| one.name != status.host);
+    let messages =
+        others.map(|one| (one.name.clone(), Message::test(&status.cluster, &one.name, now_ms, name)));
+    let outcomes = hafen_setup::alerts::deliver_from(&super::setup::this_host()?, name, messages.collect());
+    for (host, outcome) in &outcomes {
+        match outcome {
+            Ok(()) => outln!("{host} has sent a test message to {name}."),
+            Err(error) => eprintln!("hafen: {host} cannot send a test message to {name}: {error}"),
+        }
+    }
+    Ok(outcomes.values().all(Result::is_ok))
+}
+
 fn send_test(target: &Target, status: &StatusReport) -> anyhow::Result<bool> {
     if !rustix::process::geteuid().is_root() {
         let text = "only root can send a test message as the user who sends real ones: use sudo";
@@ -135,7 +150,7 @@ fn send_test(target: &Target, status: &StatusReport) -> anyhow::Result<bool> {
     Ok(result.is_ok())
 }
 
-fn test(name: Option<&str>, connection: &Connection) -> anyhow::Result<ExitCode> {
+fn test(name: Option<&str>, all_hosts: bool, connection: &Connection) -> anyhow::Result<ExitCode> {
     let mut cluster = open(connection)?;
     let (all, status) = (configured(&cluster.cib(false)?), cluster.running()?.status()?);
     let chosen = match name {
@@ -148,6 +163,7 @@ fn test(name: Option<&str>, connection: &Connection) -> anyhow::Result<ExitCode>
     let mut works = true;
     for one in chosen {
         works &= match &one.target {
+            Ok(target) if all_hosts => send_test(target, &status)? & test_from_others(target, &status)?,
             Ok(target) => send_test(target, &status)?,
             Err(error) => {
                 eprintln!("hafen: the alert target {} is invalid: {error}", one.name);

@@ -60,7 +60,9 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Command::Capacity { hosts_lost, json } => capacity::capacity(connection, hosts_lost, json),
         Command::Balance { apply, json } => capacity::balance(connection, apply, json),
         Command::Shutdown { cancel: true, .. } => shutdown::cancel(connection),
-        Command::Shutdown { keep_on, assent, .. } => shutdown::all(connection, !keep_on, assent.yes),
+        Command::Shutdown { keep_on, within, assent, .. } => {
+            shutdown::all(connection, !keep_on, within, assent.yes)
+        }
         Command::Events { follow, after, last, verbose, json } => {
             let form = match (json, verbose) {
                 (true, _) => events::Form::Json,

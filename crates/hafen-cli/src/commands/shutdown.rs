@@ -10,7 +10,12 @@ use crate::arguments::Connection;
 use crate::exit::WrongInput;
 use crate::target;
 
-pub(super) fn all(connection: &Connection, power_off: bool, yes: bool) -> anyhow::Result<ExitCode> {
+pub(super) fn all(
+    connection: &Connection,
+    power_off: bool,
+    within_ms: Option<u64>,
+    yes: bool,
+) -> anyhow::Result<ExitCode> {
     if !yes && !at_terminal() {
         return Err(WrongInput("this shuts down the whole cluster. Scripts give --yes".to_owned()).into());
     }
@@ -24,8 +29,12 @@ pub(super) fn all(connection: &Connection, power_off: bool, yes: bool) -> anyhow
             names(resources)
         );
     }
+    let limit_ms = within_ms.map(|within_ms| cluster.shutdown_limit_ms(within_ms)).transpose()?;
+    if let Some(limit_ms) = limit_ms {
+        outln!("Each guest gets {} s to shut down, and is then powered off.", limit_ms / 1000);
+    }
     agree(yes, &format!("Shut down all virtual machines and resources, and {then}?"))?;
-    let missed = cluster.shut_down_all(power_off)?;
+    let missed = cluster.shut_down_all(power_off, limit_ms)?;
     if !missed.is_empty() {
         eprintln!("warning: not in the cluster now, and not shut down: {}", names(&missed));
     }

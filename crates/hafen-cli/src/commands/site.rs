@@ -183,7 +183,16 @@ fn plan_and_apply(
     }
     let mut cluster = site::cluster(host)?;
     let cib = cluster.cib(false)?;
-    let site = given.map_or_else(|| stored(&cib), Ok)?;
+    let mut site = given.map_or_else(|| stored(&cib), Ok)?;
+    let before = Site::stored(&cib).ok().flatten().unwrap_or_default();
+    // Windows takes at most 16 characters.
+    let password = hafen_setup::disk::sha256_hex(&hafen_setup::disk::random::<32>()?)[..16].to_owned();
+    if site.protect_san(&before, password) && site.text != before.text {
+        outln!(
+            "The SAN takes only the user hafen, with the password in {}. To leave it open, add chap = false.",
+            hafen_site::san::PASSWORD_FILE
+        );
+    }
     let apply = Apply {
         host,
         site: &site,
@@ -200,7 +209,7 @@ fn plan_and_apply(
         ))
         .into());
     }
-    let before = Site::stored(&cib).ok().flatten().unwrap_or_default().text;
+    let before = before.text;
     if before != site.text && !before.is_empty() {
         outln!("The site file differs from the stored one:\n{}", difference(&before, &site.text));
     }

@@ -2,7 +2,10 @@
 
 use std::process::ExitCode;
 
-use hafen_setup::site::{drbd, space};
+use hafen_domain::Guest;
+use hafen_operations::{Cluster, Failure, Forget};
+use hafen_setup::SetupError;
+use hafen_setup::site::{drbd, space, volumes};
 use hafen_site::{Site, Space, pools};
 use serde::Serialize;
 
@@ -26,6 +29,7 @@ struct Row<'a> {
 pub(super) fn run(command: StorageCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
     match command {
         StorageCommand::List { json } => list(json, connection),
+        StorageCommand::Unlock { vm } => unlock(&vm, connection).map(|()| ExitCode::SUCCESS),
         StorageCommand::Resolve { name, keep, assent } => {
             let name = name
                 .trim_start_matches("/dev/hafen/")
@@ -41,8 +45,42 @@ pub(super) fn run(command: StorageCommand, connection: &Connection) -> anyhow::R
     }
 }
 
+fn unlock(vm: &str, connection: &Connection) -> anyhow::Result<()> {
+    let mut cluster = Cluster::of_daemon(target::connect(connection)?);
+    let (cib, status) = (cluster.cib(false)?, cluster.running()?.status()?);
+    let report = status
+        .resources
+        .iter()
+        .find(|one| one.id == vm)
+        .ok_or_else(|| Failure::NoSuchResource(vm.to_owned()))?;
+    if !report.hosts.is_empty() || report.state == "starting" {
+        return Err(SetupError::state(
+            format!("{vm} may be active, and needs its volumes"),
+            "See `hafen status`",
+        )
+        .into());
+    }
+    if let Some(lost) = status.hosts.iter().find(|host| host.state == "unclean") {
+        let what = format!("{} is lost, and keeps its locks until it is fenced", lost.name);
+        return Err(SetupError::state(what, "See `hafen status`").into());
+    }
+    let guest = Guest::stored(&cib, vm).and_then(Result::ok);
+    let disks: Vec<String> =
+        guest.into_iter().flat_map(|guest| guest.disks).map(|disk| disk.source).collect();
+    let mut failures = volumes::unlock(&this_host()?, vm, &disks)?;
+    failures
+        .retain(|(name, _)| status.hosts.iter().any(|host| host.name == *name && host.state != "offline"));
+    if let Some((name, error)) = failures.first() {
+        let fix = format!("If its storage hangs, use `hafen fence now {name}`");
+        return Err(SetupError::state(format!("{name} keeps the volumes of {vm}: {error}"), fix).into());
+    }
+    cluster.forget(Some(vm), &Forget::default())?;
+    outln!("No host holds the volumes of {vm} any more, and its failures are forgotten.");
+    Ok(())
+}
+
 fn list(json: bool, connection: &Connection) -> anyhow::Result<ExitCode> {
-    let mut cluster = hafen_operations::Cluster::of_daemon(target::connect(connection)?);
+    let mut cluster = Cluster::of_daemon(target::connect(connection)?);
     let (cib, told) = (cluster.cib(false)?, hafen_operations::pool_spaces(&cluster.running()?.status()?));
     let (site, may_measure) =
         (Site::stored(&cib).map_err(WrongInput)?.unwrap_or_default(), this_host().is_ok());

@@ -10,9 +10,10 @@ use hafen_client::{Client, Waiting};
 use hafen_operations::{Cluster, Scope};
 use hafen_scheduler::Consequence;
 use hafen_setup::switch_over::{self, MAINTENANCE};
-use hafen_setup::{Host, SetupError, join};
+use hafen_setup::{Host, SetupError, disk, join, surroundings};
 
 use super::setup::this_host;
+use super::text::difference;
 use super::token::given;
 use crate::arguments::{Connection, SwitchOverCommand};
 use crate::target;
@@ -35,7 +36,7 @@ pub(super) fn run(command: SwitchOverCommand, connection: &Connection) -> anyhow
                 "{} runs Hafen. Resources keep running, but nothing is recovered until you finish.",
                 host.name
             );
-            outln!("Do not end maintenance mode by hand: resources could start a second time.");
+            outln!("Leave Pacemaker's maintenance mode on: resources could start a second time.");
             for (name, line) in lines {
                 outln!("\nOn {name}, within an hour:\n{line}");
             }
@@ -47,15 +48,48 @@ pub(super) fn run(command: SwitchOverCommand, connection: &Connection) -> anyhow
             outln!("{} runs Hafen. After the last host, run: hafen switch-over finish", host.name);
         }
         SwitchOverCommand::Finish { force } => finish(&host, force, connection)?,
-        SwitchOverCommand::Cancel => {
-            let kept = switch_over::cancel(&host)?;
-            super::setup::close_channel(&host);
-            outln!("{} runs Pacemaker again, in maintenance mode.", host.name);
-            kept.inspect(|folder| outln!("Hafen's files are kept in {}.", folder.display()));
-            outln!("When Pacemaker runs on ALL hosts, end that mode: crm_attribute -n maintenance-mode -D");
+        SwitchOverCommand::Cancel => cancel(&host, connection)?,
+        SwitchOverCommand::KillPacemaker => {
+            if !host.paths.daemon_json().exists() {
+                let what = format!("{} does not belong to Hafen, and its cluster would fence it", host.name);
+                return Err(SetupError::state(what, "Use 'systemctl stop pacemaker'").into());
+            }
+            match surroundings::kill_pacemaker(&host.paths)? {
+                0 => outln!("Pacemaker does not run on {}.", host.name),
+                _ => outln!("Pacemaker has ended. `hafen crm resource refresh` finds what it has started."),
+            }
         }
     }
     Ok(ExitCode::SUCCESS)
+}
+
+fn cancel(host: &Host, connection: &Connection) -> anyhow::Result<()> {
+    let shown = |mut cib: Cib| {
+        cib.set_property(MAINTENANCE, "true");
+        hafen_crm::show(&cib, &hafen_crm::Filter::default())
+    };
+    let first = switch_over::first_configuration(host).ok().map(shown);
+    let last = target::connect(connection)
+        .ok()
+        .and_then(|client| Cluster::of_daemon(client).cib(false).ok())
+        .map(shown);
+    let kept = switch_over::cancel(host)?;
+    super::setup::close_channel(host);
+    outln!("{} runs Pacemaker again, in maintenance mode.", host.name);
+    if let Some(folder) = kept {
+        outln!("Hafen's files are kept in {}.", folder.display());
+        if let Some((first, last)) = first.zip(last).filter(|(first, last)| first != last) {
+            let file = folder.join("configuration.crm");
+            disk::write_whole(&file, last.as_bytes(), 0o600)?;
+            outln!("Pacemaker lacks these changes:\n{}", difference(&first, &last));
+            outln!(
+                "To repeat them before maintenance mode ends: crm configure load replace {}",
+                file.display()
+            );
+        }
+    }
+    outln!("When Pacemaker runs on ALL hosts, end that mode: crm_attribute -n maintenance-mode -D");
+    Ok(())
 }
 
 /// Agents that Pacemaker can run and Hafen cannot. One that is merely not installed here fails with both.

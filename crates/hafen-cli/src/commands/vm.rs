@@ -5,15 +5,19 @@ mod consoles;
 mod life;
 mod setup;
 
+use std::fs::File;
+use std::io::Read;
+use std::path::Path;
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use hafen_cib::Cib;
 use hafen_client::Client;
+use hafen_domain::Guest;
 use hafen_lab::{Lab, Layout, guests};
 use hafen_operations::{Cluster, DiskWish, Prospect, Resize, Switch, Wish};
 use hafen_protocol::client::Edit;
-use hafen_vm::{Guest, VmDefinition, parse_until, virtual_machine, virtual_machines};
+use hafen_vm::{VmDefinition, parse_until, virtual_machine, virtual_machines};
 
 use super::alarm::utc;
 use super::editing::{self, manner};
@@ -45,6 +49,7 @@ pub(super) fn run(command: VmCommand, connection: &Connection) -> anyhow::Result
                 cluster.prepare_accept(&vm, how.restrict)
             })?;
         }
+        VmCommand::Resolve { vm, keep, how } => life::resolve(&vm, &keep, &how, connection)?,
         VmCommand::Clone { vm, name, storage, how } => life::clone(&vm, &name, &storage, &how, connection)?,
         VmCommand::Delete { vm, delete_disks, keep_disks, assent } => {
             life::delete(&vm, (delete_disks || keep_disks).then_some(delete_disks), assent.yes, connection)?;
@@ -58,7 +63,10 @@ pub(super) fn run(command: VmCommand, connection: &Connection) -> anyhow::Result
         }
         VmCommand::List => list(connection)?,
         VmCommand::Start { vm } => switch(&vm, Switch::Start, "start", connection)?,
-        VmCommand::Stop { vm } => switch(&vm, Switch::Stop, "stop", connection)?,
+        VmCommand::Stop { vm, until_boot: true } => {
+            cluster_of(&vm, connection, &format!("vm stop {vm} --until-boot"))?.stop_until_boot(&vm)?;
+        }
+        VmCommand::Stop { vm, .. } => switch(&vm, Switch::Stop, "stop", connection)?,
         VmCommand::Hosts { vm, json } => {
             prospects::show(&mut cluster_of(&vm, connection, "vm hosts")?, &vm, json)?;
         }
@@ -89,10 +97,23 @@ fn known(cib: &Cib, vm: &str) -> anyhow::Result<()> {
     Err(WrongInput(format!("there is no virtual machine '{vm}': there are {names}")).into())
 }
 
+fn is_qcow2(path: &str) -> bool {
+    let mut magic = [0; 4];
+    Path::new(path).is_file()
+        && File::open(path).and_then(|mut file| file.read_exact(&mut magic)).is_ok()
+        && magic == *b"QFI\xfb"
+}
+
 fn create(options: &VmCreate, connection: &Connection) -> anyhow::Result<()> {
     let definition = definition(options, connection)?;
     // What is wrong by itself is said before anybody is asked.
     definition.check().map_err(|error| WrongInput(error.to_string()))?;
+    if let Some(disk) = definition.disks.iter().find(|disk| is_qcow2(disk)) {
+        return Err(WrongInput(format!(
+            "{disk} is a qcow2 image, and a plain QEMU machine opens its disks as raw. Add --kvm"
+        ))
+        .into());
+    }
     if options.how.dry_run {
         outln!(
             "Create {} as a plain QEMU machine without a network. For libvirt or Xen, add --kvm or --xen.",
@@ -147,7 +168,11 @@ fn list(connection: &Connection) -> anyhow::Result<()> {
     row(["NAME", "STATE", "HOST", "MEMORY", "CPUS", "LIVE MIGRATION", "SINCE", "USES", "CPU"]);
     for machine in virtual_machines(&cib) {
         let report = status.resources.iter().find(|one| one.id == machine.id);
-        let state = report.map_or("unknown", |report| report.state.as_str());
+        let state =
+            report.map_or(
+                "unknown",
+                |report| if report.paused.is_some() { "paused" } else { report.state.as_str() },
+            );
         let hosts = report.map(|report| report.hosts.join(",")).unwrap_or_default();
         let stored = Guest::stored(&cib, &machine.id)
             .and_then(Result::ok)

@@ -265,14 +265,19 @@ fn a_tag_stands_for_its_resources() {
 }
 
 #[test]
-fn a_guest_that_is_left_with_the_default_timeout_is_warned_about() {
-    let said = |before: &str, more: &str| {
+fn a_guest_that_is_left_with_too_short_a_default_timeout_is_warned_about() {
+    let said = |before: &str, agent: &str, more: &str| {
         cluster(before)
-            .crm(&format!("configure primitive vm ocf:hafen:xen params xmfile=/etc/xen/vm{more}"))
+            .crm(&format!("configure primitive vm ocf:{agent} params xmfile=/etc/xen/vm{more}"))
             .err
     };
-    assert!(said("", "").contains("stop has the default timeout of 20s"));
-    let migrating = said("", " meta allow-migrate=true op stop timeout=10min");
+    assert!(said("", "heartbeat:Xen", "").contains("stop has the default timeout of 20s"));
+    let migrating = said("", "heartbeat:Xen", " meta allow-migrate=true op stop timeout=10min");
     assert!(migrating.contains("`op migrate_to timeout=") && !migrating.contains("op stop"), "{migrating}");
-    assert_eq!(said("op_defaults timeout=10min", ""), "");
+    assert!(!said("op_defaults timeout=10min", "heartbeat:Xen", "").contains("default timeout"));
+    assert_eq!(
+        said("", "hafen:xen", " meta allow-migrate=true"),
+        "",
+        "Hafen's own agents have defaults that fit"
+    );
 }

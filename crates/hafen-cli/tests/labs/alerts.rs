@@ -1,6 +1,6 @@
 //! `hafen alert` from end to end, in labs with mock receivers.
 
-mod receivers;
+pub(crate) mod receivers;
 
 use std::time::{Duration, Instant};
 

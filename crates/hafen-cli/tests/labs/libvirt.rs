@@ -3,9 +3,11 @@
 mod adopt;
 mod broken;
 mod channel;
+mod disks;
 mod figures;
 mod foreign;
 mod guests;
+mod hosts;
 mod leases;
 mod life;
 mod recovery;
@@ -196,4 +198,49 @@ fn full_a_guest_crashes_and_ignores_the_button() {
 #[test]
 fn full_a_guest_that_cannot_be_killed_has_its_host_fenced() {
     life::cannot_be_killed();
+}
+
+#[test]
+fn disks_are_followed() {
+    disks::are_followed();
+}
+
+#[test]
+fn full_a_newer_overlay_is_not_passed_over() {
+    disks::a_newer_overlay_is_not_passed_over();
+}
+
+#[test]
+fn full_a_backup_changes_nothing() {
+    disks::a_backup_changes_nothing();
+}
+
+#[test]
+fn a_pause_is_shown_and_stops_fit_a_battery() {
+    hosts::a_pause_is_shown_and_stops_fit_a_battery();
+}
+
+#[test]
+fn full_a_stop_ends_with_the_boot_of_all_hosts() {
+    hosts::a_stop_ends_with_the_boot_of_all_hosts();
+}
+
+#[test]
+fn full_a_host_that_loses_a_bridge_is_banned_until_it_has_it() {
+    hosts::a_host_that_loses_a_bridge_is_banned_until_it_has_it();
+}
+
+#[test]
+fn full_no_guest_migrates_to_a_lesser_cpu() {
+    hosts::no_guest_migrates_to_a_lesser_cpu();
+}
+
+#[test]
+fn full_a_migration_takes_several_streams_and_its_own_network() {
+    hosts::a_migration_takes_several_streams_and_its_own_network();
+}
+
+#[test]
+fn full_a_drain_of_25_guests_over_a_slow_link_restarts_none() {
+    hosts::a_drain_of_25_guests_over_a_slow_link_restarts_none();
 }

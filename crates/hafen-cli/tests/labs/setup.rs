@@ -3,6 +3,7 @@
 
 mod agent_change;
 mod bundles;
+mod guards;
 mod members;
 mod releases;
 mod remote;

@@ -6,11 +6,12 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
+use hafen_domain::{Guest, Need, Recipe, Sizes};
 use hafen_operations::{
     Cluster, DiskWish, Failure, Import, NewGuest, Prepared, Resize, Storage, pool_spaces,
 };
 use hafen_site::{Kind, Site};
-use hafen_vm::{Guest, Need, Recipe, Sizes, parse_mib};
+use hafen_vm::parse_mib;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -209,6 +210,7 @@ impl NewMachine {
                 initrd: absolute(self.initrd.as_ref())?,
                 append: self.append.clone(),
                 serial: None,
+                discards: false,
             },
         })
     }

@@ -6,9 +6,10 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::{Path, State};
 use hafen_cib::Cib;
+use hafen_domain::Guest;
 use hafen_operations::{ChangedObject, PastChange};
 use hafen_site::Site;
-use hafen_vm::{Guest, virtual_machines};
+use hafen_vm::virtual_machines;
 use serde::Serialize;
 use utoipa::ToSchema;
 

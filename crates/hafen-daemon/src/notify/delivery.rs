@@ -5,10 +5,10 @@ use std::process::Command;
 use std::time::Duration;
 
 use hafen_agents::secrets::Secrets;
-use hafen_operations::alerts::{Mail, Message, Target, Tls, Transport, Webhook};
-use serde_json::{Value, json};
+use hafen_cib::Cib;
+use hafen_operations::alerts::{Mail, Message, Target, Tls, Transport, Webhook, configured};
 
-use super::{mail, program};
+use super::{mail, payload, program};
 
 const TIME_LIMIT: Duration = Duration::from_secs(30);
 /// Less than that, so that curl says what it waited for.
@@ -35,12 +35,10 @@ pub fn deliver(target: &Target, message: &Message) -> Result<(), String> {
     })
 }
 
-/// The message with the field `text`, in which Slack and Mattermost take `&`, `<` and `>` for markup.
-fn to_json(message: &Message) -> Value {
-    let mut value = json!(message);
-    let text = format!("{}\n\n{}", message.subject, message.body);
-    value["text"] = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").into();
-    value
+/// Delivers a message for another host, to the target of this name.
+pub(crate) fn deliver_for_peer(cib: &Cib, name: &str, message: &Message) -> Result<(), String> {
+    let found = configured(cib).into_iter().find(|one| one.name == name).ok_or("the target was removed")?;
+    deliver(&found.target?, message)
 }
 
 /// Runs a program that must succeed, and returns its standard error. `remedy` is for a program that is missing.
@@ -63,7 +61,7 @@ fn run(command: Command, input: &str, remedy: &str) -> Result<String, String> {
 }
 
 fn run_command(path: &str, message: &Message) -> Result<(), String> {
-    let json = to_json(message);
+    let json = payload::plain(message);
     let mut command = program::command(path);
     for field in ["id", "cluster", "sender", "status", "severity", "subject", "body"] {
         command
@@ -98,7 +96,7 @@ fn post(hook: &Webhook, message: &Message) -> Result<(), String> {
     }
     options.extend(hook.headers.iter().map(|header| ("header", header.as_str())));
     options.extend(hook.ca_file.as_deref().map(|path| ("cacert", path)));
-    let said = curl(&options, &to_json(message).to_string())?;
+    let said = curl(&options, &payload::for_webhook(hook, message).to_string())?;
     match said.lines().next_back().unwrap_or_default() {
         code if code.starts_with('2') => Ok(()),
         code => Err(format!("the server answered with HTTP status {code}")),
@@ -106,7 +104,8 @@ fn post(hook: &Webhook, message: &Message) -> Result<(), String> {
 }
 
 fn send_mail(settings: &Mail, message: &Message) -> Result<(), String> {
-    let host = message.sender.replace(|char: char| !char.is_ascii_alphanumeric() && char != '.', "-");
+    let host = hafen_setup::alerts::full_name(&message.sender)
+        .replace(|char: char| !char.is_ascii_alphanumeric() && char != '.', "-");
     let from = settings.from.clone().unwrap_or_else(|| format!("hafen@{host}"));
     let text = mail::compose(message, &from, &settings.to);
     let Some(smtp) = &settings.smtp else {

@@ -1,17 +1,19 @@
 //! The thread that runs the notifier. It is a client of its own daemon, and starts a thread for each delivery.
 
 use std::io::{self, Write};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::Duration;
 use std::{fs, thread};
 
 use hafen_client::Client;
 use hafen_operations::alerts::{
-    Configured, Input, LEDGER_ATTRIBUTE, Message, Notifier, Output, Saved, Scope,
+    Configured, Input, LEDGER_ATTRIBUTE, Message, Notifier, Output, Saved, Scope, Target, Transport,
 };
 use hafen_operations::{Cluster, Picture};
 use hafen_protocol::client::{AttributeMode, Event, Request};
+use hafen_setup::alerts::deliver_from;
+use hafen_setup::{Host, Paths};
 
 use super::deliver;
 use crate::config::DaemonConfig;
@@ -20,6 +22,8 @@ use crate::{clock, private};
 /// Items that wait for the worker, and events that wait for the loop.
 const ITEMS_MAXIMUM: usize = 4096;
 const EVENTS_MAXIMUM: usize = 256;
+/// So many other hosts try a delivery.
+const OTHER_HOSTS_MAXIMUM: usize = 2;
 const STEP_INTERVAL: Duration = Duration::from_secs(1);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -45,6 +49,24 @@ pub(super) fn start(config: &DaemonConfig) -> io::Result<(SyncSender<Item>, Rece
     let worker = Worker { host, socket, file, targets: Vec::new(), items: items.clone(), events };
     thread::Builder::new().name("alerts".to_owned()).spawn(move || worker.run(&inbox))?;
     Ok((items, logged))
+}
+
+/// Has the next hosts try a delivery that has failed here, one after the other. A command may have done part of its work, and is not
+/// run elsewhere.
+fn through_others(socket: &Path, target: &Target, message: &Message) -> Option<()> {
+    if matches!(target.transport, Transport::Command(_)) {
+        return None;
+    }
+    let (host, status) =
+        (Host::this(Paths::default()).ok()?, Client::connect(socket, ANSWER_TIMEOUT).ok()?.status().ok()?);
+    let mut others = status
+        .hosts
+        .into_iter()
+        .filter(|one| one.is_member() && one.name != status.host)
+        .take(OTHER_HOSTS_MAXIMUM);
+    others.find_map(|other| {
+        deliver_from(&host, &target.name, [(other.name, message.clone())].into()).into_values().next()?.ok()
+    })
 }
 
 impl Worker {
@@ -126,9 +148,10 @@ impl Worker {
 
     fn begin(&self, scope: Scope, name: &str, message: Message) -> Result<(), String> {
         let found = self.targets.iter().find(|target| target.name == name).ok_or("the target was removed")?;
-        let (target, items) = (found.target.clone()?, self.items.clone());
+        let (target, items, socket) = (found.target.clone()?, self.items.clone(), self.socket.clone());
         let started = thread::Builder::new().name("alert".to_owned()).spawn(move || {
-            let result = deliver(&target, &message);
+            let result = deliver(&target, &message)
+                .or_else(|error| through_others(&socket, &target, &message).ok_or(error));
             // The worker lives as long as the process.
             let _ = items.send(Item::Input(Input::Delivered(scope, target.name, result)));
         });

@@ -45,6 +45,8 @@ impl Load {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Others {
     pub(super) load: BTreeMap<HostId, Load>,
+    /// The number of migrations to each host, by its name.
+    pub(super) arrivals: BTreeMap<String, usize>,
     /// The resources that are starting.
     pub(super) starting: Vec<String>,
 }
@@ -54,6 +56,11 @@ impl Others {
     pub fn add(&mut self, host: HostId, task: &str, resource: &str) {
         self.load.entry(host).or_default().count(task, |count| count + 1);
         self.starting.extend((task == "start").then(|| resource.to_owned()));
+    }
+
+    /// Adds the target of a migration.
+    pub fn add_arrival(&mut self, host: &str) {
+        *self.arrivals.entry(host.to_owned()).or_default() += 1;
     }
 }
 

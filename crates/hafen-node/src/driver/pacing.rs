@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hafen_protocol::{HostId, Now};
 use hafen_scheduler::{Action, ActionKind, Plan};
 
+use super::limits::is_departure;
 use super::{Driver, WaitingFor, command};
 
 /// What the driver is told about virtual machines.
@@ -20,6 +21,10 @@ pub struct Pacing {
     pub boot_ms: u64,
     /// Until when those that were started count as booting, on the monotonic clock.
     pub booting: BTreeMap<String, u64>,
+    /// The limit of a host's VM migrations in each direction, unless `migration-limit` is set.
+    pub migration_limit: Option<usize>,
+    /// For each VM that the plan migrates, the resources that must not share a host with it.
+    pub apart: BTreeMap<String, BTreeSet<String>>,
     /// The hosts that shut down.
     pub draining: BTreeSet<HostId>,
     /// Everything stops, the lowest priority first.
@@ -31,6 +36,10 @@ impl Pacing {
     fn subject<'a>(&self, action: &'a Action, wanted: &str) -> Option<&'a String> {
         let ActionKind::Resource { resource, task, .. } = &action.kind else { return None };
         (task == wanted && self.priorities.contains_key(&resource.id)).then_some(&resource.id)
+    }
+
+    pub(super) fn default_migration_limit(&self, action: &Action) -> Option<usize> {
+        self.subject(action, "migrate_to").and(self.migration_limit)
     }
 
     /// How urgent actions are. Each is as urgent as the most urgent machine that waits for it.
@@ -123,9 +132,36 @@ impl Driver {
             Some(WaitingFor::Priority)
         } else if starts && (1..=self.traffic.booting).contains(&pacing.start_limit) {
             Some(WaitingFor::StartLimit)
+        } else if self.waits_for_departure(action) {
+            Some(WaitingFor::Apart)
         } else {
             (stops && self.traffic.migrating.contains(&host)).then_some(WaitingFor::Drain)
         }
+    }
+
+    /// The stop or migration, ready or in flight, that takes a resource off a migration's target and must not meet it there.
+    fn departure_before(&self, migration: &Action) -> Option<&Action> {
+        let pacing = &self.settings.pacing;
+        let (apart, target) =
+            (pacing.apart.get(pacing.subject(migration, "migrate_to")?)?, migration.migration_target()?);
+        self.keys.values().chain(self.ready.ids()).filter_map(|id| self.plan.action(*id)).find(|other| {
+            matches!(&other.kind, ActionKind::Resource { resource, task, .. } if is_departure(task) && apart.contains(&resource.id))
+                && other.node.as_ref().is_some_and(|node| node.uname == target)
+        })
+    }
+
+    /// Whether a migration waits for a chain of departures whose first can go on. VMs that swap hosts have no such first one.
+    fn waits_for_departure(&self, migration: &Action) -> bool {
+        let chain = std::iter::successors(self.departure_before(migration), |one| self.departure_before(one));
+        for departure in chain.take(self.settings.pacing.apart.len()) {
+            if self.keys.values().any(|id| *id == departure.id) {
+                return true;
+            }
+            if self.departure_before(departure).is_none() {
+                return command::host_of(departure).is_ok_and(|host| self.paced(departure, host).is_none());
+            }
+        }
+        false
     }
 
     pub(super) fn note_boot(&mut self, id: u32, now: Now) {

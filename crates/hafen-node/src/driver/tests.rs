@@ -263,6 +263,42 @@ fn limits_hold_actions_back() {
     assert_eq!(one.explain_waiting()[1].reason, WaitingFor::MigrationLimit(HostId(1)));
 }
 
+/// A driver for migrations, each a resource with its source and target. `apart` are the pairs that must not share a host.
+fn migrating(moves: &[(&str, u32, u32)], apart: &[(&str, &str)]) -> Driver {
+    let migration = |(id, &(vm, from, to)): (u32, &(&str, u32, u32))| Action {
+        attributes: BTreeMap::from([("CRM_meta_migrate_target".to_owned(), format!("host{to}"))]).into(),
+        ..operation(id, vm, "migrate_to", from, &[])
+    };
+    let mut pacing = Pacing { migration_limit: Some(2), ..Pacing::default() };
+    pacing.priorities.extend(moves.iter().map(|(vm, ..)| ((*vm).to_owned(), 0)));
+    for (one, other) in apart.iter().flat_map(|&(one, other)| [(one, other), (other, one)]) {
+        pacing.apart.entry(one.to_owned()).or_default().insert(other.to_owned());
+    }
+    let plan = Plan { actions: (1..).zip(moves).map(migration).collect(), ..Plan::default() };
+    Driver::start(plan, DriverSettings { pacing, ..settings() }).expect("a sound plan")
+}
+
+#[test]
+fn the_migration_limit_counts_arrivals_too() {
+    let mut driver = migrating(&[("a", 1, 4), ("b", 2, 4), ("c", 3, 4)], &[]);
+    assert_eq!(drain(&mut driver).len(), 2);
+    driver.operation_ended(&key(1, 0), 0, 0);
+    assert_eq!(drain(&mut driver).len(), 1);
+}
+
+#[test]
+fn a_vm_arrives_after_one_that_it_must_avoid_has_left_unless_they_swap() {
+    let mut driver = migrating(&[("a", 1, 2), ("b", 2, 3)], &[("a", "b")]);
+    assert_eq!((drain(&mut driver).len(), &driver.explain_waiting()[0].reason), (1, &WaitingFor::Apart));
+    driver.operation_ended(&key(2, 0), 0, 0);
+    assert_eq!(drain(&mut driver).len(), 1);
+
+    let mut swap = migrating(&[("a", 1, 2), ("b", 2, 1)], &[("a", "b")]);
+    assert_eq!(drain(&mut swap).len(), 1);
+    swap.operation_ended(&key(1, 0), 0, 0);
+    assert_eq!(drain(&mut swap).len(), 1);
+}
+
 #[test]
 fn the_controllers_own_actions_become_orders() {
     let mut cancel = operation(1, "a_b", "cancel", 1, &[]);

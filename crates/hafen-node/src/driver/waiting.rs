@@ -37,7 +37,7 @@ pub enum WaitingFor {
     BatchLimit,
     /// The host has enough to do.
     HostLimit(HostId),
-    /// `migration-limit` is reached on the host.
+    /// `migration-limit` is reached on the host, or on the target of its migration.
     MigrationLimit(HostId),
     /// Machines of another priority come first.
     Priority,
@@ -45,6 +45,8 @@ pub enum WaitingFor {
     StartLimit,
     /// Its host shuts down, and migrates other machines first.
     Drain,
+    /// A VM that it must not share a host with is still leaving the target.
+    Apart,
     /// The plan was aborted: it will never begin.
     Aborted(String),
     /// Nothing; it begins with the next poll.
@@ -66,6 +68,7 @@ impl fmt::Display for WaitingFor {
             WaitingFor::Priority => f.write_str("waits for its turn by priority"),
             WaitingFor::StartLimit => f.write_str("waits for a place within vm-start-limit"),
             WaitingFor::Drain => f.write_str("waits for its host's live migrations"),
+            WaitingFor::Apart => f.write_str("waits for another VM to leave its target"),
             WaitingFor::Aborted(cause) => write!(f, "never begins: {cause}"),
             WaitingFor::Turn => f.write_str("begins next"),
         }
@@ -128,18 +131,28 @@ impl Driver {
     pub(super) fn held_back(&self, id: u32) -> Option<WaitingFor> {
         let action = self.plan.action(id)?;
         let host = limited_host(action)?;
-        let migrations: usize = self.loads_on(host).map(|load| load.migrations).sum();
         let departs = limits::is_departure(action.task());
-        let reached = |limit: i64| limit >= 0 && i64::try_from(migrations).is_ok_and(|load| load >= limit);
         if self.is_batch_full(departs) {
             Some(WaitingFor::BatchLimit)
         } else if self.is_full(host, departs) {
             Some(WaitingFor::HostLimit(host))
-        } else if is_migration(action.task()) && reached(self.settings.migration_limit) {
+        } else if is_migration(action.task()) && self.has_enough_migrations(action, host) {
             Some(WaitingFor::MigrationLimit(host))
         } else {
             self.paced(action, host)
         }
+    }
+
+    /// Whether `migration-limit` is reached on the host of a migration's step, or on the target of one that begins.
+    fn has_enough_migrations(&self, action: &Action, host: HostId) -> bool {
+        let configured = usize::try_from(self.settings.migration_limit).ok();
+        let Some(limit) = configured.or_else(|| self.settings.pacing.default_migration_limit(action)) else {
+            return false;
+        };
+        let arrivals =
+            |target| [&self.arrivals, &self.others.arrivals].iter().filter_map(|all| all.get(target)).sum();
+        let here: usize = self.loads_on(host).map(|load| load.migrations).sum();
+        here.max(action.migration_target().map_or(0, arrivals)) >= limit
     }
 
     fn loads_on(&self, host: HostId) -> impl Iterator<Item = &limits::Load> {

@@ -38,6 +38,8 @@ const EXACT_WITHIN_S: u64 = 15;
 const FOREIGN_COPIES_MAXIMUM: usize = 200;
 /// Limit of the unprotected VMs that a host names.
 const UNPROTECTED_MAXIMUM: usize = 50;
+/// Limit of the paused VMs that a host names.
+const PAUSED_MAXIMUM: usize = 500;
 
 /// A command to the daemon in the search for foreign copies.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -225,6 +227,9 @@ impl Node {
         };
         self.copies.report.unprotected =
             listing.unprotected.iter().filter(kept).take(UNPROTECTED_MAXIMUM).cloned().collect();
+        let is_own = |id: &str| self.replica.expected(self.me().host, id) == Expected::Active;
+        let paused = listing.paused.iter().filter(|(id, _)| is_own(id)).take(PAUSED_MAXIMUM);
+        self.copies.report.paused = paused.map(|(id, pause)| (id.clone(), *pause)).collect();
         self.copies.previous = Some((listing, now));
     }
 

@@ -42,7 +42,7 @@ pub(super) fn planned_target<'p>(plan: &'p Plan, wanted: &str) -> Option<&'p str
     let leaves = plan.actions.iter().find(|action| {
         matches!(&action.kind, ActionKind::Resource { resource, task, .. } if task == "migrate_to" && resource.id == wanted)
     })?;
-    leaves.attributes.iter().find(|(name, _)| *name == "CRM_meta_migrate_target").map(|(_, target)| target)
+    leaves.migration_target()
 }
 
 impl Node {

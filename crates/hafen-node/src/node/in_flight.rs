@@ -30,6 +30,8 @@ pub(super) struct Operation {
     pub(super) host: HostId,
     /// The names of the hosts and remote nodes that it uses, with the target of a migration.
     pub(super) nodes: Vec<String>,
+    /// The target of a `migrate_to`.
+    pub(super) target: Option<String>,
 }
 
 impl Operation {
@@ -56,7 +58,8 @@ impl Node {
             };
             if !self.need_not_end(action) && found.iter().all(|known| known.key != key) {
                 let (subject, task, nodes) = (resource.id.clone(), task.clone(), vec![node.uname.clone()]);
-                found.push(Operation { key, subject, task, host, nodes });
+                let target = action.migration_target().map(str::to_owned);
+                found.push(Operation { key, subject, task, host, nodes, target });
             }
         }
         // Without quorum, a fencing that hangs must not delay the stops.
@@ -67,6 +70,7 @@ impl Node {
             task: FENCING.to_owned(),
             host: start.by.host,
             nodes: vec![start.target_uname.clone()],
+            target: None,
         }));
         found
     }
@@ -79,6 +83,7 @@ impl Node {
             task: order.task.clone(),
             host: order.host,
             nodes: order.place.iter().cloned().chain([self.replica.uname(order.host)]).chain(ends).collect(),
+            target: order.meta.get("migrate_target").filter(|_| order.task == "migrate_to").cloned(),
         }
     }
 
@@ -135,6 +140,7 @@ pub(super) fn load_of(operations: &[Operation]) -> Others {
     let mut others = Others::default();
     for operation in operations.iter().filter(|one| one.task != FENCING) {
         others.add(operation.host, &operation.task, &operation.subject);
+        operation.target.iter().for_each(|target| others.add_arrival(target));
     }
     others
 }

@@ -1,12 +1,13 @@
 //! What plans do for virtual machines beyond Pacemaker's rules: definitions, start order, drains, and the shutdown of all hosts.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_cib::{Cib, Element};
 use hafen_protocol::HostId;
 use hafen_protocol::handover::is_kept_by;
 use hafen_protocol::message::Execute;
-use hafen_scheduler::{ActionKind, Plan, SHUTDOWN_ALL, score};
-use hafen_vm::{DEFINITION, virtual_machine};
+use hafen_scheduler::{ActionKind, Plan, SHUTDOWN_ALL, SHUTDOWN_STOP_LIMIT, score};
+use hafen_vm::{DEFINITION, SHUTDOWN_LIMIT, virtual_machine};
 
 use super::Node;
 use super::handovers::planned_target;
@@ -19,6 +20,39 @@ use crate::{events, history};
 const DRAIN_REASON: &str = "drain_reason";
 /// The last migration of a drain gets at least this long, in milliseconds.
 const LAST_MIGRATION_MS: u64 = 30_000;
+/// The default limit of a host's VM migrations in each direction. They share one link, so more of them only make each one slower than its
+/// guest changes its memory.
+const VM_MIGRATION_LIMIT: usize = 2;
+
+/// For each resource that a plan migrates, those that a constraint keeps on other hosts.
+fn kept_apart(cib: &Cib, plan: &Plan) -> BTreeMap<String, BTreeSet<String>> {
+    let migrating = plan.actions.iter().filter_map(|action| match &action.kind {
+        ActionKind::Resource { resource, task, .. } if task == "migrate_to" => Some(resource.id.as_str()),
+        _ => None,
+    });
+    let (migrating, mut apart): (BTreeSet<&str>, BTreeMap<String, BTreeSet<String>>) =
+        (migrating.collect(), BTreeMap::new());
+    let colocations = cib
+        .constraints()
+        .into_iter()
+        .filter(|_| !migrating.is_empty())
+        .flat_map(|all| all.children_named("rsc_colocation"));
+    for colocation in
+        colocations.filter(|one| one.attribute("score").and_then(score::parse) == Some(-score::INFINITY))
+    {
+        let in_sets =
+            colocation.descendants().filter(|one| one.name() == "resource_ref").filter_map(Element::id);
+        let named: Vec<&str> =
+            ["rsc", "with-rsc"].iter().filter_map(|name| colocation.attribute(name)).chain(in_sets).collect();
+        for vm in named.iter().filter(|id| migrating.contains(*id)) {
+            apart
+                .entry((*vm).to_owned())
+                .or_default()
+                .extend(named.iter().filter(|id| *id != vm).map(|id| (*id).to_owned()));
+        }
+    }
+    apart
+}
 
 impl Node {
     fn present_hosts(&self) -> impl Iterator<Item = &HostRecord> {
@@ -57,6 +91,11 @@ impl Node {
             start_limit: cib.property("vm-start-limit").and_then(|limit| limit.parse().ok()).unwrap_or(0),
             boot_ms: cib.property_duration_ms("vm-boot-time"),
             booting: self.planner.booting.clone(),
+            migration_limit: cib
+                .configured_property("migration-limit")
+                .is_none()
+                .then_some(VM_MIGRATION_LIMIT),
+            apart: kept_apart(cib, plan),
             draining: self
                 .replica
                 .hosts
@@ -101,9 +140,12 @@ impl Node {
                 order.timeout_ms = order.timeout_ms.min(left_ms.max(LAST_MIGRATION_MS));
                 Some(("timeout", order.timeout_ms.to_string()))
             }
-            ("stop", Some(left_ms)) if !self.stops_all() => {
-                self.why_not_live(order, plan, left_ms).map(|why| (DRAIN_REASON, why))
+            ("stop", _) if self.stops_all() => {
+                let limit_ms =
+                    self.present_hosts().find_map(|record| record.status.attributes.get(SHUTDOWN_STOP_LIMIT));
+                limit_ms.map(|limit_ms| (SHUTDOWN_LIMIT, limit_ms.clone()))
             }
+            ("stop", Some(left_ms)) => self.why_not_live(order, plan, left_ms).map(|why| (DRAIN_REASON, why)),
             _ => None,
         };
         order.meta.extend(more.map(|(name, value)| (name.to_owned(), value)));

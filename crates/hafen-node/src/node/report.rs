@@ -203,6 +203,8 @@ impl Node {
         let Some(resources) = self.replica.cib().resources() else { return Vec::new() };
         let primitives = resources.descendants().filter(|element| element.name() == "primitive");
         let (unseen, waits) = (self.unseen_hosts(), self.waits(0));
+        let findings: Vec<_> =
+            self.replica.copy_reports().filter(|(_, report)| !report.paused.is_empty()).collect();
         let configured = primitives.map(|primitive| {
             let agent = hafen_vm::agent_name(self.replica.cib(), primitive);
             let report = self.resource_report(primitive.id().unwrap_or_default(), agent, &unseen);
@@ -215,7 +217,10 @@ impl Node {
             };
             let is_idle = matches!(report.state.as_str(), "stopped" | "failed" | UNKNOWN);
             let waits_for = waits.get(report.id.as_str()).filter(|_| is_idle && is_wanted()).cloned();
-            ResourceReport { cpu_percent, memory_mib, waits_for, ..report }
+            let here = findings.iter().filter(|(host, _)| report.hosts.contains(&self.replica.uname(*host)));
+            let paused = here.filter_map(|(_, found)| found.paused.get(&report.id).copied()).next();
+            let paused = paused.filter(|_| report.state == "running");
+            ResourceReport { cpu_percent, memory_mib, waits_for, paused, ..report }
         });
         let implied = self.replica.properties().replicas.iter().flat_map(|replica| {
             let address = replica.address.iter().map(|address| (address, "IPaddr2"));

@@ -10,7 +10,7 @@ use hafen_cib::views::{Resource, ResourceKind};
 use hafen_ownership::{Claim, Claims, Evidence, Role};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{OperationRecord, ResourceHistory};
-use hafen_vm::{VmAgent, agent_name};
+use hafen_vm::{Pause, VmAgent, agent_name};
 use serde::{Deserialize, Serialize};
 
 use super::ownership::configured_promoted_max;
@@ -41,6 +41,9 @@ pub(crate) struct CopyReport {
     pub ended: BTreeMap<String, u64>,
     /// The names of its domains that belong to no resource.
     pub unprotected: BTreeSet<String>,
+    /// The VMs that the cluster runs there, and that are paused.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub paused: BTreeMap<String, Pause>,
 }
 
 /// A copy that the cluster did not start. For a promotable clone, it is an instance that the cluster did not promote.

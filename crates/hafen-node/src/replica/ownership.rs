@@ -8,7 +8,7 @@ use hafen_ownership::{Act, Claims, LostSites, Operation, Permit, Rule, Site, Sta
 use hafen_protocol::HostId;
 use hafen_protocol::message::Execute;
 use hafen_protocol::remote::Closed;
-use hafen_vm::{DEFINITION, Guest};
+use hafen_vm::{DEFINITION, DomainId};
 
 use super::{HostRecord, HostState, Replica, Standing};
 
@@ -160,7 +160,7 @@ impl Replica {
     pub(crate) fn identity_for(&self, order: &Execute) -> Option<String> {
         let packed = self.cib().resource(&order.resource).and_then(|resource| resource.meta(DEFINITION));
         match packed {
-            Some(packed) => Guest::unpack(packed).ok()?.uuid,
+            Some(packed) => DomainId::unpack(packed)?.uuid,
             None => self.place(site_of(order))?.status.claims.identity(&order.resource).map(str::to_owned),
         }
     }
@@ -203,7 +203,7 @@ impl Replica {
         };
         let machine = self.machine_of(name);
         let is_off = match machine {
-            Some(machine) => !self.may_be_active_here(machine) && !self.may_be_active_out_of_reach(machine),
+            Some(machine) => !self.may_be_active(machine),
             None => !self.properties().fencing_enabled && self.connection_has_failed(name),
         };
         let inside = self.properties().remotes.get(name).and_then(|remote| remote.primitive.as_deref());
@@ -223,6 +223,11 @@ impl Replica {
             is_probed: can_run_there && is_awaited,
         };
         (!is_off).then_some(site)
+    }
+
+    /// Whether any site may be running a resource.
+    pub(crate) fn may_be_active(&self, resource: &str) -> bool {
+        self.may_be_active_here(resource) || self.may_be_active_out_of_reach(resource)
     }
 
     /// Whether a lost host or a disconnected remote node has a claim for a resource, and has yet to be fenced.

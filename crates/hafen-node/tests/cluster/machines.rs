@@ -1,8 +1,10 @@
 //! The order and pace of virtual machines: after a power cut, in a drain, and when all hosts shut down.
 
+use hafen_node::api::{CopyResult, Input};
 use hafen_protocol::HostId;
-use hafen_protocol::client::{AttributeMode, Request};
+use hafen_protocol::client::{AttributeMode, Edit, Request};
 use hafen_scheduler::SHUTDOWN_ALL;
+use hafen_vm::{Listing, Pause};
 
 use crate::world::World;
 use crate::{running_on, settled};
@@ -135,4 +137,39 @@ fn a_step_of_the_clock_does_not_end_a_drain() {
     world.epoch_ms += 3_600_000;
     world.until("host1 has left", |world| !world.exits.is_empty());
     assert_eq!(done(&world, "migrate_to").len(), 3, "{}", world.story());
+}
+
+#[test]
+fn by_default_a_host_migrates_two_vms_at_a_time() {
+    for (properties, at_once) in [(&[][..], 2), (&[("migration-limit", "-1")], 3)] {
+        let mut world = running(&[properties, &[("node-action-limit", "8")]].concat());
+        let edits = vec![Edit::Delete { id: "order".to_owned(), missing_ok: false }];
+        world.ask(
+            1,
+            Request::Change { edits, without_quorum: false, origin: "test".to_owned(), written: None },
+        );
+        world.pass(3000);
+        world.agents.takes_ms = Some(5000);
+        world.ask(1, Request::Shutdown);
+        world.pass(3000);
+        assert_eq!(done(&world, "migrate_to").len(), at_once, "{}", world.story());
+    }
+}
+
+#[test]
+fn every_host_shows_a_paused_vm_as_paused() {
+    let mut world = running(&[]);
+    world.input(HostId(1), Input::Copies(CopyResult::Ready));
+    for pause in [Some(Pause::User), None] {
+        world.pass(6000);
+        let paused = pause.map(|pause| ("plain".to_owned(), pause)).into_iter().collect();
+        world.input(
+            HostId(1),
+            Input::Copies(CopyResult::Listed(Some(Listing { paused, ..Listing::default() }))),
+        );
+        world.pass(1000);
+        let shown: Vec<_> =
+            world.status(2).resources.into_iter().map(|one| (one.state, one.paused)).collect();
+        assert_eq!(shown, [None, pause, None, None].map(|pause| ("running".to_owned(), pause)));
+    }
 }

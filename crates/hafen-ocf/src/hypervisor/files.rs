@@ -6,20 +6,18 @@ use std::io::{self, BufReader, Read, Seek, SeekFrom};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
+use hafen_domain::{Guest, Need, Role};
 use hafen_operations::hypervisor::NewFile;
 use hafen_setup::site::volumes::named;
-use hafen_vm::{Guest, Need, format_mib};
+use hafen_vm::format_mib;
 use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
 use rustix::io::Errno;
 
+use super::images;
 use super::volumes::{self, Active, NewVolume};
 use crate::libvirt::admin::virsh;
 
 const SCRATCH_DIR: &str = "/run/hafen/hypervisor";
-/// How a qcow2 image begins.
-pub(super) const QCOW2: &[u8] = b"QFI\xfb";
-/// libvirt's own limit.
-const BASES_MAXIMUM: usize = 200;
 const COPY_BYTES: usize = 1 << 20;
 
 /// A file that is removed when this is dropped.
@@ -64,28 +62,6 @@ pub(crate) fn real(path: &str) -> io::Result<PathBuf> {
     }
 }
 
-/// The backing files under a qcow2 image, the nearest first. The last one may be missing.
-pub(super) fn bases(disk: &str) -> Vec<PathBuf> {
-    let base_of = |image: &PathBuf| {
-        let file = File::open(Some(image).filter(|image| image.is_file())?).ok()?;
-        let mut head = [0; 20];
-        file.read_exact_at(&mut head, 0).ok().filter(|()| head.starts_with(QCOW2))?;
-        let (at, length) = (
-            u64::from_be_bytes(head[8..16].try_into().ok()?),
-            u32::from_be_bytes(head[16..].try_into().ok()?),
-        );
-        // The format's own limit.
-        let mut name = vec![0; Some(length as usize).filter(|length| (1..1024).contains(length))?];
-        file.read_exact_at(&mut name, at).ok()?;
-        // A name with a protocol is no file.
-        let name =
-            String::from_utf8(name).ok().filter(|name| name.starts_with('/') || !name.contains(':'))?;
-        let base = image.parent()?.join(name);
-        Some(fs::canonicalize(&base).unwrap_or(base))
-    };
-    std::iter::successors(real(disk).ok(), base_of).skip(1).take(BASES_MAXIMUM).collect()
-}
-
 /// The folder that gets the marks for a path. A device has none.
 pub(super) fn marked_folder(real: &Path) -> Option<&Path> {
     if real.is_dir() { Some(real) } else { real.parent().filter(|_| real.is_file()) }
@@ -117,10 +93,13 @@ impl Files {
         }
         self.marks.clear();
         for need in needs {
-            if let Need::Path(role, path) = need
-                && role.is_written()
-                && let Some(folder) = real(path).ok().as_deref().and_then(marked_folder)
-            {
+            let Need::Path(role, path) = need else { continue };
+            let Some(image) = real(path).ok().filter(|_| role.is_written() || *role == Role::Base) else {
+                continue;
+            };
+            let files =
+                [images::bases(&image), Vec::from_iter(images::data_file(&image)), vec![image]].concat();
+            for folder in files.iter().filter_map(|file| marked_folder(file)) {
                 let mark = || Scratch::create(&folder.join(name)).map(|(mark, _)| mark);
                 self.marks.entry(folder.to_owned()).or_insert_with(mark);
             }

@@ -4,8 +4,8 @@ use std::fs::{File, OpenOptions};
 use std::os::unix::fs::FileExt;
 use std::process::Command;
 
+use hafen_domain::{Disk, Guest, Hypervisor};
 use hafen_setup::site::volumes::named;
-use hafen_vm::{Disk, Guest, Hypervisor};
 
 use super::files::{real, reserve};
 use super::{deadline, running, volumes};
@@ -24,20 +24,12 @@ fn disk<'g>(guest: &'g Guest, target: &str) -> Result<&'g Disk, String> {
 }
 
 /// The path of an image, and its format by the definition. A guest can make a raw image look like any other.
-fn image(guest: &Guest, disk: &Disk) -> Result<(String, &'static str), String> {
+fn image(disk: &Disk) -> Result<(String, &'static str), String> {
     let path = real(&disk.source).ok().filter(|path| path.is_file());
     let path = path.ok_or_else(|| {
         format!("{} is neither an image nor a volume of a pool. Enlarge it on its storage", disk.source)
     })?;
-    let entries: Vec<&str> = if guest.hypervisor == Hypervisor::Xl {
-        guest.text.split(['"', '\'']).collect()
-    } else {
-        guest.text.split("<disk ").collect()
-    };
-    let own = entries.iter().filter(|entry| entry.contains(&disk.source));
-    let is_qcow2 = own
-        .filter_map(|entry| entry.split("</disk>").next()?.split("<backingStore").next())
-        .any(|entry| entry.replace(&disk.source, "").contains("qcow2"));
+    let is_qcow2 = disk.format == "qcow2";
     Ok((path.display().to_string(), if is_qcow2 { "qcow2" } else { "raw" }))
 }
 
@@ -47,7 +39,7 @@ pub(super) fn size_mib(guest: &Guest, target: &str) -> Result<u64, String> {
     if let Some(volume) = named(&disk.source) {
         return volumes::size_mib(&volume);
     }
-    let (path, format) = image(guest, disk)?;
+    let (path, format) = image(disk)?;
     let bytes = File::open(&path).and_then(|file| {
         let mut size = [0; 8];
         match format {
@@ -73,7 +65,7 @@ pub(super) fn grow(guest: &Guest, target: &str, mib: u64) -> Result<(), String> 
         return volumes::grow(&volume, mib)
             .and_then(|()| if is_told { tell(volumes::size_mib(&volume)?) } else { Ok(()) });
     }
-    let (path, format) = image(guest, disk)?;
+    let (path, format) = image(disk)?;
     if runs && !is_told {
         return Err("Xen cannot enlarge an image while its guest runs. Stop the guest first".to_owned());
     }

@@ -6,7 +6,7 @@ use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
 use hafen_sys::ProcessIdentity;
-use hafen_vm::{DomainId, Guest, Listing, VmAgent, VmCopy, WatchedVm};
+use hafen_vm::{DomainId, Listing, Pause, VmAgent, VmCopy, WatchedVm};
 use rustix::time::{ClockId, clock_gettime};
 
 use crate::deadline::Deadline;
@@ -74,7 +74,12 @@ impl Inventory {
                 unprotected.remove(&domain.name);
             }
         }
-        let mut listing = Listing { unprotected, ..Listing::default() };
+        let paused = copies.iter().filter_map(|(id, (backend, copy))| match backend {
+            Backend::Libvirt(name) => Some((id.clone(), libvirt::foreign::pause_of(name)?)),
+            Backend::Xen(_) => (!copy.is_running && !copy.is_migrating).then(|| (id.clone(), Pause::Other)),
+            Backend::Qemu(_) => None,
+        });
+        let mut listing = Listing { unprotected, paused: paused.collect(), ..Listing::default() };
         if self.reader.is_some() {
             // Until the files are read, an unmatched domain could be any of their VMs.
             let unread = self.vms_with_files().filter(|(id, _)| !self.from_files.contains_key(*id));
@@ -180,7 +185,7 @@ fn is_of_xl(vm: &WatchedVm) -> bool {
 /// The domain of a VM, if the configuration alone identifies it. For xl, the parameter `name` overrides the definition.
 fn configured_domain(vm: &WatchedVm) -> Option<DomainId> {
     let named = vm.name.clone().filter(|_| is_of_xl(vm)).map(|name| DomainId { name, uuid: None });
-    named.or_else(|| Guest::unpack(vm.stored.as_ref()?).ok().map(DomainId::from))
+    named.or_else(|| DomainId::unpack(vm.stored.as_ref()?))
 }
 
 /// The domains of these resources and files. Other hosts are asked for those that this one does not know.

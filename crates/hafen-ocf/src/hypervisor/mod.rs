@@ -1,35 +1,38 @@
 //! `hafen hypervisor`: answers the questions of [`hafen_operations::hypervisor`] on standard input and output. The daemon starts one for
 //! each session, so that storage or a libvirtd that hangs cannot hold it up.
 
+mod changes;
 pub(crate) mod console;
 mod files;
 mod grow;
+mod hardware;
+mod images;
 mod inquiry;
 mod listing;
 mod offers;
+pub(crate) mod overlays;
 mod volumes;
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::fd::AsFd;
 use std::time::Duration;
 
-use hafen_operations::hypervisor::{Facts, Found, LINE_BYTES_MAXIMUM, Question};
-use hafen_vm::{Guest, Hypervisor};
+use hafen_domain::{Guest, Hypervisor, Scope};
+use hafen_operations::hypervisor::{DiskQuestion, Facts, Found, LEVEL, LINE_BYTES_MAXIMUM, Question};
 use serde::Serialize;
 use serde_json::Value;
 
 use crate::deadline::Deadline;
 use crate::libvirt::admin::{self as libvirt, Libvirt};
 use crate::xen::admin as xl;
+use changes::DiskWatch;
 use files::Files;
 pub(crate) use files::{Scratch, definition, real};
 use listing::Inventory;
 
 /// How long a hypervisor may take for one question.
 const LIMIT: Duration = Duration::from_secs(100);
-/// A host keeps a sixteenth of its memory for itself, within these bounds in MiB.
-const RESERVE_MIB: (u64, u64) = (256, 8192);
 
 pub(crate) fn deadline() -> Deadline {
     Deadline::after(LIMIT)
@@ -39,7 +42,8 @@ pub(crate) fn deadline() -> Deadline {
 pub fn serve() -> io::Result<()> {
     let mut input = BufReader::new(File::from(io::stdin().as_fd().try_clone_to_owned()?));
     let mut output = File::from(io::stdout().as_fd().try_clone_to_owned()?);
-    let (mut files, mut inventory) = (Files::default(), Inventory::default());
+    let (mut files, mut inventory, mut disks) =
+        (Files::default(), Inventory::default(), DiskWatch::default());
     loop {
         let mut line = String::new();
         if (&mut input).take(LINE_BYTES_MAXIMUM).read_line(&mut line)? == 0 {
@@ -47,6 +51,9 @@ pub fn serve() -> io::Result<()> {
         }
         let mut attached = None;
         let answer = match serde_json::from_str(&line) {
+            Ok(Question::Disks(DiskQuestion::AwaitChanges)) => {
+                json(disks.wait().map_err(|error| error.to_string()))
+            }
             Ok(question) => answer(question, &mut files, &mut inventory, &mut attached),
             Err(error) => {
                 Err(format!("cannot read the question ({error}). Install the same release on all hosts"))
@@ -77,20 +84,19 @@ fn answer(
         Question::Offers(needs, marks) => {
             json(Ok(needs.iter().map(|need| offers::offer(need, &marks, files)).collect::<Vec<_>>()))
         }
-        Question::Resolve(paths) => {
-            // A volume keeps its name whether or not it is active here.
-            let real = |path: String| match hafen_setup::site::volumes::named(&path) {
-                Some(volume) => format!("/dev/{volume}"),
-                None => files::real(&path).map_or(path, |real| real.display().to_string()),
-            };
-            json(Ok(paths.into_iter().map(real).collect::<Vec<_>>()))
-        }
-        Question::Bases(paths) => json(Ok(paths.iter().map(|path| files::bases(path)).collect::<Vec<_>>())),
+        Question::Resolve(paths) => json(Ok(paths.iter().map(|path| resolved(path)).collect::<Vec<_>>())),
+        Question::Bases(paths) => json(Ok(paths
+            .iter()
+            .map(|path| real(path).map(|image| images::bases(&image)).unwrap_or_default())
+            .collect::<Vec<_>>())),
+        Question::Disks(asked) => about_disks(asked),
         Question::Complete(guest, _) if is_xl(&guest) => json(xl::check(&guest).map(|()| guest)),
         Question::Complete(guest, is_strict) => json(Libvirt::of(&guest)?.complete(&guest, is_strict)),
+        Question::Live(guest) if is_xl(&guest) => {
+            json(xl::running(&guest)?.ok_or_else(|| format!("{} is not running", guest.name)))
+        }
         Question::Live(guest) => {
-            let live = running(&guest)?.ok_or_else(|| format!("{} is not running", guest.name))?;
-            json(if is_xl(&guest) { Ok(live) } else { guest.with_hardware_of(&live) })
+            json(Libvirt::of(&guest)?.follow(&guest, Scope::All).map(|followed| followed.definition))
         }
         Question::Differences(guests) => {
             let differs = |guest: &Guest| Ok(running(guest)?.and_then(|live| guest.against(&live)));
@@ -125,6 +131,35 @@ fn answer(
     }
 }
 
+fn about_disks(question: DiskQuestion) -> Result<Value, String> {
+    match question {
+        DiskQuestion::Footprints(sources) => {
+            json(Ok(sources.iter().map(|source| images::footprint(source)).collect::<Vec<_>>()))
+        }
+        DiskQuestion::Follow(guest) => json(Libvirt::of(&guest)?.follow(&guest, Scope::Disks)),
+        DiskQuestion::Accept(guest) => json(Libvirt::of(&guest)?.follow(&guest, Scope::All)),
+        DiskQuestion::SetBaseline(guest, baseline) => {
+            json(Libvirt::of(&guest)?.set_baseline(&guest, &baseline))
+        }
+        DiskQuestion::Overlays(guest) => json(Ok(overlays::newer(&guest))),
+        DiskQuestion::Modified(source) => json(Ok(overlays::modified_ms(&source))),
+        DiskQuestion::Busy => {
+            let busy =
+                libvirt::connections()?.into_iter().map(|(_, mut connection)| connection.busy_domains());
+            json(busy.collect::<Result<Vec<_>, _>>().map(|names| names.concat()))
+        }
+        DiskQuestion::AwaitChanges => Err("only a session can wait".to_owned()),
+    }
+}
+
+/// A disk's source without links. A volume keeps its name whether or not it is active here.
+fn resolved(source: &str) -> String {
+    match hafen_setup::site::volumes::named(source) {
+        Some(volume) => format!("/dev/{volume}"),
+        None => real(source).map_or_else(|_| source.to_owned(), |real| real.display().to_string()),
+    }
+}
+
 /// What a guest runs with here.
 fn running(guest: &Guest) -> Result<Option<Guest>, String> {
     match guest.hypervisor {
@@ -135,17 +170,7 @@ fn running(guest: &Guest) -> Result<Option<Guest>, String> {
 
 fn facts() -> Result<Facts, String> {
     let managed = libvirt::connections()?.into_iter().map(|(hypervisor, _)| hypervisor);
-    let mut facts = xl::facts()?.unwrap_or_else(|| {
-        let text = |path| fs::read_to_string(path).unwrap_or_default();
-        let kib = |line: &str| line.strip_prefix("MemTotal:")?.split_whitespace().next()?.parse::<u64>().ok();
-        let total_mib = text("/proc/meminfo").lines().find_map(kib).unwrap_or(0) / 1024;
-        Facts {
-            memory_mib: total_mib.saturating_sub((total_mib / 16).clamp(RESERVE_MIB.0, RESERVE_MIB.1)),
-            cpus: text("/proc/cpuinfo").lines().filter(|line| line.starts_with("processor")).count() as u64,
-            has_hardware: fs::exists("/dev/kvm").unwrap_or(false),
-            ..Facts::default()
-        }
-    });
+    let mut facts = Facts { level: LEVEL, ..xl::facts()?.unwrap_or_else(hardware::facts) };
     facts.hypervisors.extend(managed);
     Ok(facts)
 }

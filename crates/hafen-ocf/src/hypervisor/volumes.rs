@@ -5,7 +5,7 @@ use std::path::Path;
 use hafen_operations::hypervisor::Offer;
 use hafen_setup::SetupError;
 use hafen_setup::site::drbd::pool::Volume;
-use hafen_setup::site::volumes::{Lock, change, is_pool, lvm, named};
+use hafen_setup::site::volumes::{Lock, change, is_pool, lvm, named, zero};
 use hafen_vm::format_mib;
 
 fn told<T>(outcome: Result<T, SetupError>) -> Result<T, String> {
@@ -17,8 +17,12 @@ fn run(words: &[&str]) -> Result<String, String> {
 }
 
 fn mib(tool: &str, field: &str, of: &str) -> Result<u64, String> {
+    bytes(tool, field, of).map(|bytes| bytes >> 20)
+}
+
+fn bytes(tool: &str, field: &str, of: &str) -> Result<u64, String> {
     let bytes = run(&[tool, "--noheadings", "--nosuffix", "--units", "b", "-o", field, of])?;
-    bytes.parse::<u64>().map(|bytes| bytes >> 20).map_err(|_| format!("{tool} printed '{bytes}' as a size"))
+    bytes.parse().map_err(|_| format!("{tool} printed '{bytes}' as a size"))
 }
 
 fn must_have_room(volume: &str, needed: u64) -> Result<(), String> {
@@ -45,7 +49,7 @@ pub(super) fn offer(path: &str) -> Option<Result<Offer, String>> {
         None => run(&["lvs", "--noheadings", "-o", "lv_uuid", &volume]).ok(),
     };
     let identity = identity.ok_or_else(|| "is missing".to_owned());
-    Some(identity.map(|identity| Offer { identity, format: "raw".to_owned(), looks_local: false }))
+    Some(identity.map(|identity| Offer { identity, format: "raw".to_owned(), ..Offer::default() }))
 }
 
 /// A volume that this host has activated for a moment.
@@ -70,7 +74,7 @@ impl Drop for Active {
 pub(super) struct NewVolume(String);
 
 impl NewVolume {
-    /// It is active until the second is dropped. LVM wipes the signatures that an earlier volume has left.
+    /// It holds zeros, and is active until the second is dropped.
     pub(super) fn create(volume: &str, size_mib: u64) -> Result<(Self, Active), String> {
         if let Some(replicated) = Volume::of(volume) {
             must_have_room(volume, size_mib)?;
@@ -95,7 +99,10 @@ impl NewVolume {
             name,
             group,
         ])?;
-        Ok((Self(volume.to_owned()), Active(Some(volume.to_owned()))))
+        let new = Self(volume.to_owned());
+        let active = Active(Some(volume.to_owned()));
+        told(zero(volume, 0))?;
+        Ok((new, active))
     }
 }
 
@@ -119,11 +126,13 @@ pub(super) fn grow(volume: &str, to_mib: u64) -> Result<(), String> {
     let more = to_mib.saturating_sub(size_mib(volume)?);
     if more > 0 {
         must_have_room(volume, more)?;
+        let _active = Active::of(&format!("/dev/{volume}"))?;
         if let Some(replicated) = Volume::of(volume) {
-            let _active = Active::of(&format!("/dev/{volume}"))?;
             return told(replicated.grow(to_mib));
         }
+        let old_end = bytes("lvs", "lv_size", volume)?;
         run(&["lvextend", "--size", &format!("{to_mib}m"), volume])?;
+        told(zero(volume, old_end))?;
     }
     Ok(())
 }

@@ -5,11 +5,12 @@ use std::process::Command;
 
 use hafen_cib::xml::escaped_value;
 use hafen_cib::{Document, Element};
+use hafen_domain::{Followed, Guest, Hardware, Hypervisor, Scope, keeping_tpm_state};
 use hafen_operations::hypervisor::{Found, identities};
 use hafen_protocol::client::ConsoleKind;
-use hafen_vm::{Guest, Hypervisor, keeping_tpm_state};
 
 use super::client::{Client, Domain, SOCKET, XML_DEFINED, XML_LIVE, XML_MIGRATABLE};
+use super::disks;
 use super::identity::Identity;
 use super::parameters::Driver;
 use super::state::State;
@@ -96,6 +97,7 @@ impl Libvirt {
                     Err(why) => Some(format!("cannot be read: {why}")),
                 };
                 all.push(Found {
+                    busy: live.as_ref().and_then(|_| self.why_busy(&domain)),
                     is_running: live.is_some(),
                     defined: defined.ok(),
                     live: live.and_then(|xml| Guest::parse(&xml).ok()),
@@ -106,6 +108,35 @@ impl Libvirt {
             }
         }
         Ok(all)
+    }
+
+    /// Why a running domain cannot migrate for now.
+    fn why_busy(&mut self, domain: &Domain) -> Option<String> {
+        let has_job = || disks::has_block_job(&Identity { name: domain.name.clone(), uuid: None });
+        let why = match self.0.has_snapshots(domain) {
+            true => {
+                "libvirt has snapshots of it. `virsh snapshot-delete` removes one; with --metadata its data stays"
+            }
+            false => has_job().then_some("a block job is moving one of its disks")?,
+        };
+        Some(why.to_owned())
+    }
+
+    /// The names of the domains that cannot migrate for now.
+    pub(crate) fn busy_domains(&mut self) -> Result<Vec<String>, String> {
+        let all = self.0.all()?.into_iter();
+        Ok(all.filter(|domain| self.why_busy(domain).is_some()).map(|domain| domain.name).collect())
+    }
+
+    /// A definition with the changes of its running domain.
+    pub(crate) fn follow(&mut self, guest: &Guest, scope: Scope) -> Result<Followed, String> {
+        let domain = self.find(&guest.name)?.ok_or_else(|| format!("{} is not running", guest.name))?;
+        disks::follow(&mut self.0, &domain, guest, scope)
+    }
+
+    pub(crate) fn set_baseline(&mut self, guest: &Guest, baseline: &Hardware) -> Result<(), String> {
+        let domain = self.find(&guest.name)?.ok_or("it is not here any more")?;
+        disks::set_baseline(&mut self.0, &domain, baseline)
     }
 
     fn obstacle(&mut self, domain: &Domain, live: Option<&str>) -> Option<String> {

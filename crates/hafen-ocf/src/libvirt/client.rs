@@ -34,6 +34,7 @@ const HAS_MANAGED_SAVE_IMAGE: u32 = 183;
 const COUNT_SNAPSHOTS: u32 = 187;
 const GET_STATE: u32 = 212;
 const UNDEFINE_FLAGS: u32 = 231;
+const ABORT_BLOCK_JOB: u32 = 237;
 const GET_DISK_ERRORS: u32 = 263;
 const SET_METADATA: u32 = 264;
 const GET_METADATA: u32 = 265;
@@ -56,11 +57,14 @@ const METADATA_ELEMENT: u32 = 2;
 const AFFECT_LIVE: u32 = 1;
 const KEEP_NVRAM: u32 = 8;
 const KEEP_TPM: u32 = 64;
+const PARAMETER_INTEGER: u32 = 1;
 const PARAMETER_UNSIGNED_LONG: u32 = 4;
 const PARAMETER_STRING: u32 = 7;
 
 /// The XML of a running domain, with the paths and ports of this run.
 pub(super) const XML_LIVE: u32 = 0;
+/// Adds the passwords to that.
+pub(super) const XML_SECURE: u32 = 1;
 /// With passwords, as the domain would start.
 pub(super) const XML_DEFINED: u32 = 1 | 2;
 /// With passwords, as the domain runs, in a form that can be defined.
@@ -73,6 +77,7 @@ pub(super) const MIGRATE_UNSAFE: u32 = 512;
 pub(super) const MIGRATE_ABORT_ON_ERROR: u32 = 4096;
 pub(super) const MIGRATE_AUTO_CONVERGE: u32 = 8192;
 pub(super) const MIGRATE_TLS: u32 = 65536;
+const MIGRATE_PARALLEL: u32 = 1 << 17;
 
 /// A domain that libvirt knows.
 #[derive(Debug, Clone)]
@@ -100,7 +105,16 @@ pub(super) struct Route {
     pub(super) parameters: Vec<(&'static str, String)>,
     /// In MiB a second.
     pub(super) speed: Option<u64>,
+    /// The number of connections for the memory, if there are several.
+    pub(super) streams: Option<u32>,
     pub(super) flags: u32,
+}
+
+/// The progress of a domain's job.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Job {
+    pub(super) total_bytes: u64,
+    pub(super) processed_bytes: u64,
 }
 
 /// The result, or nothing where libvirt answers with one of these errors.
@@ -226,14 +240,14 @@ impl Client {
         Ok(())
     }
 
-    /// How many bytes the domain's job has processed, if it has one.
-    pub(super) fn job(&mut self, domain: &Domain) -> Result<Option<u64>, CallError> {
+    /// The domain's job, if it has one.
+    pub(super) fn job(&mut self, domain: &Domain) -> Result<Option<Job>, CallError> {
         let reply = self.0.call(GET_JOB_INFO, domain.arguments());
         let Some(mut reply) = unless(reply, &[ERROR_NO_DOMAIN, ERROR_NOT_RUNNING])? else { return Ok(None) };
         let kind = reply.number()?;
-        let (_elapsed, _remaining, _total, processed) =
+        let (_elapsed, _remaining, total_bytes, processed_bytes) =
             (reply.long()?, reply.long()?, reply.long()?, reply.long()?);
-        Ok((kind != 0).then_some(processed))
+        Ok((kind != 0).then_some(Job { total_bytes, processed_bytes }))
     }
 
     /// The disks (`vda`) whose last error was a lack of space, and whether any disk has another error.
@@ -254,6 +268,11 @@ impl Client {
         self.0.call(ABORT_JOB, domain.arguments()).map(drop)
     }
 
+    /// Cancels a disk's block job, so that the disk keeps its file.
+    pub(super) fn abort_block_job(&mut self, domain: &Domain, disk: &str) -> Result<(), CallError> {
+        self.0.call(ABORT_BLOCK_JOB, domain.arguments().text(disk).number(0)).map(drop)
+    }
+
     pub(super) fn metadata(&mut self, domain: &Domain) -> Result<Option<String>, CallError> {
         let arguments =
             domain.arguments().number(METADATA_ELEMENT).optional(Some(NAMESPACE)).number(AFFECT_LIVE);
@@ -262,9 +281,18 @@ impl Client {
     }
 
     pub(super) fn set_metadata(&mut self, domain: &Domain, xml: Option<&str>) -> Result<(), CallError> {
+        self.set_metadata_of(domain, NAMESPACE, xml)
+    }
+
+    pub(super) fn set_metadata_of(
+        &mut self,
+        domain: &Domain,
+        namespace: &str,
+        xml: Option<&str>,
+    ) -> Result<(), CallError> {
         let arguments =
             domain.arguments().number(METADATA_ELEMENT).optional(xml).optional(xml.map(|_| "hafen"));
-        self.0.call(SET_METADATA, arguments.optional(Some(NAMESPACE)).number(AFFECT_LIVE)).map(drop)
+        self.0.call(SET_METADATA, arguments.optional(Some(namespace)).number(AFFECT_LIVE)).map(drop)
     }
 
     pub(super) fn set_downtime(&mut self, domain: &Domain, milliseconds: u64) -> Result<(), CallError> {
@@ -273,7 +301,7 @@ impl Client {
 
     /// Returns when the migration has ended.
     pub(super) fn migrate(&mut self, domain: &Domain, route: &Route) -> Result<(), CallError> {
-        let count = route.parameters.len() + usize::from(route.speed.is_some());
+        let count = route.parameters.len() + route.speed.iter().len() + route.streams.iter().len();
         let mut arguments = domain.arguments().optional(Some(&route.uri)).length(count);
         for (name, value) in &route.parameters {
             arguments = arguments.text(name).number(PARAMETER_STRING).text(value);
@@ -281,9 +309,12 @@ impl Client {
         if let Some(speed) = route.speed {
             arguments = arguments.text("bandwidth").number(PARAMETER_UNSIGNED_LONG).long(speed);
         }
-        let no_cookie = 0;
+        if let Some(streams) = route.streams {
+            arguments = arguments.text("parallel.connections").number(PARAMETER_INTEGER).number(streams);
+        }
+        let (no_cookie, flags) = (0, route.flags | route.streams.map_or(0, |_| MIGRATE_PARALLEL));
         self.0
-            .call(MIGRATE_PERFORM3_PARAMS, arguments.number(no_cookie).number(MIGRATE_ALWAYS | route.flags))
+            .call(MIGRATE_PERFORM3_PARAMS, arguments.number(no_cookie).number(MIGRATE_ALWAYS | flags))
             .map(drop)
     }
 }

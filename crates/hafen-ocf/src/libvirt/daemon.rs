@@ -52,6 +52,9 @@ pub(super) fn restart(hangs: bool, deadline: Deadline) -> io::Result<()> {
     if hangs && (migrations.try_lock().is_err() || qemu::has_migration()) {
         return Err(io::Error::other("it is not restarted during a migration"));
     }
+    if hangs && qemu::has_ending_process() {
+        return Err(io::Error::other("it waits for a QEMU process to end"));
+    }
     stamp.write_all_at(format!("{now:<20}").as_bytes(), 0)?;
     eprintln!(
         "WARNING: libvirtd {}; restarting it",

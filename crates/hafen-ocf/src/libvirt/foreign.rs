@@ -4,7 +4,7 @@
 //! that hangs. libvirtd is asked only about a domain whose state matters.
 
 use hafen_sys::ProcessIdentity;
-use hafen_vm::DomainId;
+use hafen_vm::{DomainId, Pause};
 
 use super::client::Client;
 use super::identity::{Identity, Uuid};
@@ -28,6 +28,16 @@ pub(crate) fn domains() -> Result<Vec<(DomainId, ProcessIdentity)>, String> {
     let with_process =
         |(name, uuid, pid)| Some((domain_id(name, Some(uuid)), ProcessIdentity::of(pid).ok()?));
     Ok(all.into_iter().filter_map(with_process).collect())
+}
+
+/// Why a QEMU domain is paused, by libvirtd's status file. The short pauses of a start, a migration or a shutdown do not count.
+pub(crate) fn pause_of(name: &str) -> Option<Pause> {
+    match qemu::pause_reason(name)?.as_str() {
+        "user" => Some(Pause::User),
+        "ioerror" => Some(Pause::IoError),
+        "migration" | "starting up" | "shutdown" | "snapshot" => None,
+        _ => Some(Pause::Other),
+    }
 }
 
 /// Whether a QEMU domain runs, and whether it is migrating.

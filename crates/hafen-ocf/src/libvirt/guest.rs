@@ -5,6 +5,7 @@ use std::time::Duration;
 use hafen_cib::Document;
 
 use super::client::{Client, Domain};
+use super::disks::OwnedFiles;
 use super::identity::Identity;
 use super::parameters::{Driver, Parameters};
 use super::state::{Mark, Presence, State};
@@ -142,6 +143,10 @@ impl Guest {
     /// Powers the guest off. Success proves that it is gone.
     pub(super) fn destroy(&self, sight: &mut Sight) -> Result<(), AgentError> {
         let failed = |error| AgentError::generic(format!("cannot power {} off: {error}", self.identity.name));
+        // Such a copy is one of two, and the other may be running.
+        let files = (!matches!(sight.presence(), Presence::Owned | Presence::Absent))
+            .then(|| OwnedFiles::of(&self.identity))
+            .flatten();
         let mut by_libvirt = || {
             let half = self.deadline.at_most(self.deadline.left() / 2);
             sight.domain().is_ok_and(|(client, domain)| client.until(half).destroy(domain).is_ok())
@@ -151,6 +156,7 @@ impl Guest {
                 // First, since a process that hangs on its way out no longer shows its UUID.
                 let processes = qemu::processes(&self.identity).map_err(failed)?;
                 by_libvirt();
+                files.into_iter().for_each(OwnedFiles::restore);
                 qemu::end(&processes, self.deadline).map_err(failed)?;
             }
             Driver::Xen => {

@@ -56,11 +56,22 @@ impl Identity {
         serde_json::from_slice(&fs::read(note_path(resource)).ok()?).ok()
     }
 
-    /// The names of the domains that were last seen running as any resource.
+    /// The resources that were last seen running here, with their domains.
+    pub(super) fn all_noted() -> impl Iterator<Item = (String, Self)> {
+        let names = fs::read_dir(STATE_DIR)
+            .into_iter()
+            .flatten()
+            .flatten()
+            .filter_map(|entry| entry.file_name().into_string().ok());
+        names.filter_map(|name| {
+            name.strip_suffix(".json")
+                .and_then(|resource| Some((resource.to_owned(), Self::noted(resource)?)))
+        })
+    }
+
+    /// The names of those domains.
     pub(super) fn noted_names() -> Vec<String> {
-        let paths = fs::read_dir(STATE_DIR).into_iter().flatten().flatten().map(|entry| entry.path());
-        let notes = paths.filter(|path| path.extension().is_some_and(|end| end == "json"));
-        notes.filter_map(|path| Some(Self::noted(path.file_stem()?.to_str()?)?.name)).collect()
+        Self::all_noted().map(|(_, identity)| identity.name).collect()
     }
 
     pub(super) fn note(&self, resource: &str) {

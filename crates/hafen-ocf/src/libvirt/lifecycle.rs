@@ -10,11 +10,11 @@ use super::identity::{Definition, Identity};
 use super::parameters::Driver;
 use super::state::{Presence, State};
 use super::wire::CallError;
-use super::{naming, qemu, xen};
+use super::{disks, naming, qemu, xen};
 use crate::deadline::Deadline;
 use crate::operation::stored_definition;
 use crate::outcome::{AgentError, OcfCode};
-use crate::program;
+use crate::{cluster, program};
 
 /// A guest that still boots misses the power button, so it is pressed again after this time.
 const BUTTON_INTERVAL: Duration = Duration::from_secs(5);
@@ -26,10 +26,14 @@ const FREED_PER_SECOND: u64 = 4 << 30;
 const REPORT_RESERVE: Duration = Duration::from_secs(5);
 /// The pause between two tries to start a VM whose image is locked.
 const LOCK_INTERVAL: Duration = Duration::from_secs(3);
+/// libvirt's Xen driver reports a guest that reboots as off, between the end of one domain and the start of the next.
+const XEN_REBOOT_WAIT: Duration = Duration::from_secs(10);
 const SCRIPT_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) fn start(guest: &mut Guest) -> Result<(), AgentError> {
-    let definition = match stored_definition(guest.parameters.config.as_os_str().is_empty())? {
+    let stored = stored_definition(guest.parameters.config.as_os_str().is_empty())?;
+    let is_stored = stored.is_some();
+    let definition = match stored {
         Some(text) => {
             Definition::parse(text.into_bytes()).map_err(|why| AgentError::generic(why.to_string()))?
         }
@@ -43,9 +47,15 @@ pub(super) fn start(guest: &mut Guest) -> Result<(), AgentError> {
         // What is paused here may be older than its disks.
         guest.destroy(&mut sight)?;
         let (mut client, _) = sight.libvirt.map_err(AgentError::generic)?;
+        if let Ok(defined) = hafen_domain::Guest::of_running(&definition.xml) {
+            cluster::refuse_stale_disks(&guest.parameters.resource, &defined, is_stored)?;
+        }
         // Paused: a libvirtd that hangs may create it after the cluster has started it elsewhere.
-        let xml = hafen_vm::keeping_tpm_state(&definition.xml).unwrap_or(definition.xml);
+        let xml = hafen_domain::keeping_tpm_state(&definition.xml).unwrap_or(definition.xml);
         let domain = create_when_unlocked(guest, &mut client, &xml)?;
+        if let Err(why) = disks::begin_baseline(&mut client, &domain) {
+            eprintln!("WARNING: cannot note the hardware of {}: {why}", domain.name);
+        }
         guest.note(&domain);
         client.disable_autostart(&domain)?;
         // The file may have been saved during a migration.
@@ -105,7 +115,11 @@ pub(super) fn stop(guest: &mut Guest) -> Result<(), AgentError> {
     let latest = Deadline::after(left.saturating_sub(force));
     guest.deadline = Deadline::after(left.saturating_sub(report));
     let mut sight = guest.look()?;
-    let patience = latest.at_most(guest.parameters.shutdown_timeout.unwrap_or(timeout));
+    if sight.presence() == Presence::Owned {
+        disks::settle(guest);
+    }
+    let patience =
+        latest.at_most(guest.operation.shutdown_wait(guest.parameters.shutdown_timeout.unwrap_or(timeout)));
     if sight.state == State::Running
         && !guest.parameters.force_stop
         && !shut_down(guest, &mut sight, patience)
@@ -155,6 +169,10 @@ pub(super) fn monitor(guest: &Guest, is_probe: bool) -> Result<OcfCode, AgentErr
     // What ran here counts as running until the opposite is known.
     let mut sight =
         guest.look().map_err(|error| if guest.is_noted { degraded(error.reason) } else { error })?;
+    if sight.state == State::Off && guest.is_noted && guest.parameters.driver == Driver::Xen {
+        let is_back = || guest.ask(guest.soon()).ok().filter(|again| again.state != State::Off);
+        sight = guest.deadline.at_most(XEN_REBOOT_WAIT).poll(is_back).unwrap_or(sight);
+    }
     let presence = sight.presence();
     if let Ok((client, domain)) = sight.domain() {
         if is_probe && let Err(error) = client.until(guest.soon()).disable_autostart(domain) {

@@ -3,6 +3,7 @@
 pub(crate) mod admin;
 mod client;
 mod daemon;
+pub(crate) mod disks;
 pub(crate) mod foreign;
 mod guest;
 mod identity;
@@ -13,6 +14,7 @@ pub(crate) mod parameters;
 mod qemu;
 pub(crate) mod quick;
 mod state;
+mod transfer;
 mod wire;
 mod xen;
 

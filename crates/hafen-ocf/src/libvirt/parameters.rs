@@ -10,7 +10,7 @@ use crate::values::{configured, parse_boolean, parse_number, parse_time};
 
 const QEMU_URI: &str = "qemu:///system";
 
-const DESCRIPTIONS: [Description; 11] = [
+const DESCRIPTIONS: [Description; 12] = [
     parameter!(
         "config",
         "string",
@@ -59,7 +59,7 @@ const DESCRIPTIONS: [Description; 11] = [
         None,
         false,
         "Suffix of host names for migrations",
-        "Send the guest's memory to the target's name with this suffix, such as -migration. By default it goes to the target's first Corosync address."
+        "Send the guest's memory to the target's name with this suffix, such as -migration. The default is the site file's migration network, or Corosync's first link."
     ),
     parameter!(
         "migration_speed",
@@ -76,6 +76,14 @@ const DESCRIPTIONS: [Description; 11] = [
         false,
         "Longest pause for the last of the memory",
         "In milliseconds. 0 is the hypervisor's default."
+    ),
+    parameter!(
+        "migration_streams",
+        "integer",
+        Some("0"),
+        false,
+        "Connections for the memory",
+        "0 uses four with QEMU 9 or newer, and one with an older QEMU, which can crash when such a migration breaks. ssh has only one."
     ),
     parameter!(
         "assume_shared_storage",
@@ -155,6 +163,7 @@ pub(crate) struct Parameters {
     pub(super) migration_network_suffix: Option<String>,
     pub(super) migration_speed_mib: u64,
     pub(super) migration_downtime_ms: u64,
+    pub(super) migration_streams: u8,
     pub(super) assume_shared_storage: bool,
     pub(super) monitor_scripts: Vec<String>,
 }
@@ -202,6 +211,7 @@ impl Parameters {
             ("migration_network_suffix", _) => self.migration_network_suffix = Some(value.to_owned()),
             ("migration_speed", _) => self.migration_speed_mib = parse_number(name, value)?,
             ("migration_downtime", _) => self.migration_downtime_ms = parse_number(name, value)?,
+            ("migration_streams", _) => self.migration_streams = parse_number(name, value)?,
             ("assume_shared_storage", _) => self.assume_shared_storage = parse_boolean(name, value)?,
             ("monitor_scripts", _) => {
                 self.monitor_scripts = value.split_whitespace().map(str::to_owned).collect()

@@ -14,10 +14,12 @@ use super::state::{Mark, State};
 use crate::deadline::Deadline;
 use crate::qmp::Qmp;
 
-const STATUS_DIR: &str = "/run/libvirt/qemu";
+pub(super) const STATUS_DIR: &str = "/run/libvirt/qemu";
 const LOG_DIR: &str = "/var/log/libvirt/qemu";
 /// How much of the end of a domain's log is read.
 const LOG_BYTES: u64 = 16 << 10;
+/// A status file has the domain's state within this many bytes.
+const STATUS_HEAD_BYTES: u64 = 1024;
 /// How long QEMU gets to flush its disks before it is killed.
 const TERM_LIMIT: Duration = Duration::from_secs(3);
 
@@ -41,6 +43,23 @@ impl Status {
         let mut elements = self.0.root().child("domain")?.child("metadata")?.children();
         elements.find(|element| element.attribute("xmlns:hafen") == Some(NAMESPACE)).map(Mark::of)
     }
+}
+
+/// The XML of a running domain, as libvirtd last wrote it down.
+pub(super) fn recorded_xml(identity: &Identity) -> Option<String> {
+    Some(Status::of(identity)?.0.root().child("domain")?.to_xml())
+}
+
+/// libvirt's word for the reason of a pause. Only the beginning of the status file is read, since all domains are listed every 5 s.
+pub(super) fn pause_reason(name: &str) -> Option<String> {
+    let mut head = Vec::new();
+    File::open(Path::new(STATUS_DIR).join(format!("{name}.xml")))
+        .ok()?
+        .take(STATUS_HEAD_BYTES)
+        .read_to_end(&mut head)
+        .ok()?;
+    let head = String::from_utf8_lossy(&head);
+    Some(head.split_once("<domstatus state='paused' reason='")?.1.split_once('\'')?.0.to_owned())
 }
 
 /// The name and UUID that a process has as a QEMU.
@@ -139,6 +158,31 @@ pub(super) fn end(processes: &[PidFd], deadline: Deadline) -> io::Result<()> {
         }
     }
     Ok(())
+}
+
+/// Sends SIGKILL to the domain's processes, after which they run no more instructions. Returns whether all got it.
+pub(super) fn kill(identity: &Identity) -> bool {
+    processes(identity).is_ok_and(|all| all.iter().all(|process| process.signal(Signal::KILL).is_ok()))
+}
+
+/// The major version of the QEMU that runs a domain. It is older than the installed one after an upgrade.
+pub(super) fn major_version(identity: &Identity, deadline: Deadline) -> Option<u32> {
+    let pid: u32 = Status::of(identity)?.0.root().attribute("pid")?.parse().ok()?;
+    let text = crate::program::run(
+        std::process::Command::new(format!("/proc/{pid}/exe")).arg("--version"),
+        deadline,
+    )
+    .ok()?;
+    text.split_once("version ")?.1.split('.').next()?.parse().ok()
+}
+
+/// Whether the kernel is still freeing the memory of a domain's process. libvirtd waits for that, and answers nothing about the domain.
+pub(super) fn has_ending_process() -> bool {
+    let pids = records().filter_map(|status| status.0.root().attribute("pid")?.parse::<u32>().ok());
+    pids.into_iter().any(|pid| {
+        let threads = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().count();
+        uuid_of(pid).is_none() && (threads > 1 || hafen_sys::is_running(pid))
+    })
 }
 
 fn records() -> impl Iterator<Item = Status> {

@@ -71,7 +71,15 @@ pub(crate) fn monitor(parameters: &Parameters, operation: &Operation) -> Result<
     match instance.look(&instance.monitor_socket(), deadline)? {
         Sight::Absent => Ok(OcfCode::NotRunning),
         Sight::Unreachable(process, error) => Err(unreachable(process, &error)),
-        Sight::Seen(_, run_state, _) => match meaning(&run_state, instance.must_not_run(&run_state)) {
+        Sight::Seen(_, run_state, mut qmp) => match meaning(&run_state, instance.must_not_run(&run_state)) {
+            // A restart would lose the unwritten data, and find the storage as full. QEMU pauses the guest again until there is space.
+            Meaning::Broken(_) if run_state == "io-error" && lacks_only_space(&mut qmp, deadline) => {
+                let _ = qmp.execute("cont", Value::Null, deadline);
+                Err(AgentError::new(
+                    OcfCode::Degraded,
+                    "the VM is paused because its storage is full. It continues when there is space",
+                ))
+            }
             // A foreign copy that runs again is adopted.
             Meaning::Running => instance.remove_note(Note::Foreign).map(|()| OcfCode::Success),
             Meaning::NotHere(why) => {
@@ -84,6 +92,12 @@ pub(crate) fn monitor(parameters: &Parameters, operation: &Operation) -> Result<
             }
         },
     }
+}
+
+fn lacks_only_space(qmp: &mut Qmp, deadline: Deadline) -> bool {
+    let disks = qmp.execute("query-block", Value::Null, deadline).unwrap_or_default();
+    let has = |status: &str| disks.as_array().into_iter().flatten().any(|disk| disk["io-status"] == status);
+    has("nospace") && !has("failed")
 }
 
 /// A guest that was sent away by an agent that did not live to see it arrive, or is just being sent.
@@ -210,7 +224,7 @@ pub(crate) fn stop(parameters: &Parameters, operation: &Operation) -> Result<Ocf
         Sight::Seen(process, run_state, mut qmp) => {
             if meaning(&run_state, instance.must_not_run(&run_state)) == Meaning::Running {
                 let limit = parameters.shutdown_timeout.unwrap_or_else(|| operation.two_thirds());
-                press_power_button(&mut qmp, process, deadline.at_most(limit));
+                press_power_button(&mut qmp, process, deadline.at_most(operation.shutdown_wait(limit)));
             }
             // The answer may be lost with the process; whether it ended is looked at next.
             let _ = qmp.execute("quit", Value::Null, deadline.at_most(QUIT_LIMIT));

@@ -5,9 +5,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use hafen_domain::{Guest, Hypervisor};
 use hafen_operations::hypervisor::{Facts, Found};
 use hafen_protocol::client::ConsoleKind;
-use hafen_vm::{Guest, Hypervisor, XlConfig};
+use hafen_vm::XlConfig;
 use serde_json::Value;
 
 use super::guest::base_name;
@@ -54,7 +55,13 @@ pub(crate) fn facts() -> Result<Option<Facts>, String> {
         hypervisors: vec![Hypervisor::Xl],
         has_hardware: info.value("virt_caps").split_whitespace().any(|word| word == "hvm"),
         migrates_pv: info.can_migrate_pv(),
+        ..Facts::default()
     }))
+}
+
+/// A number of `xl info`. Nothing on a host without Xen.
+pub(crate) fn count(key: &str) -> Result<Option<u64>, String> {
+    Ok((!is_no_xen_host()).then(|| xl().info()).transpose()?.map(|info| info.value(key).parse().unwrap_or(0)))
 }
 
 fn files_in(folder: &str) -> impl Iterator<Item = PathBuf> {
@@ -104,8 +111,8 @@ pub(crate) fn guests() -> Result<Vec<Found>, String> {
             is_running: domain.is_some(),
             defined: first.map(|(_, guest)| guest.clone()),
             live: first.zip(domain).and_then(|((_, guest), domain)| with_live_disks(guest, domain).ok()),
-            file: None,
             obstacle,
+            ..Found::default()
         }
     };
     Ok(names.into_iter().map(found).collect())

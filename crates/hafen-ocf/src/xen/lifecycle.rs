@@ -7,13 +7,13 @@ use super::config::Config;
 use super::guest::{Guest, State, pause};
 use super::notes::Note;
 use super::parameters::{Parameters, parse_name};
-use super::sizing;
 use super::transfer::Transfer;
 use super::xl::{self, Domain, Xl};
+use super::{sessions, sizing};
 use crate::deadline::Deadline;
 use crate::operation::Operation;
 use crate::outcome::{AgentError, OcfCode};
-use crate::program;
+use crate::{cluster, hypervisor, program};
 
 /// A guest that is still booting misses a request to shut down.
 const SHUTDOWN_INTERVAL: Duration = Duration::from_secs(10);
@@ -41,12 +41,22 @@ pub(super) fn validate(
     Ok(config)
 }
 
-pub(super) fn start(guest: &Guest<'_>, config: &Config) -> Result<(), AgentError> {
+pub(super) fn start(guest: &Guest<'_>, config: &Config, stored: Option<String>) -> Result<(), AgentError> {
     Transfer::abort(guest)?;
     guest.notes.forget_migration()?;
     match guest.look()? {
         Some((State::Running, _)) => guest.notes.remove(Note::Foreign)?,
-        _ => create(guest, config)?,
+        _ => {
+            let defined = stored.as_deref().map_or_else(
+                || hypervisor::definition(&guest.parameters.xmfile),
+                |text| hafen_domain::Guest::parse(text).ok(),
+            );
+            // Only libvirt's definitions can record a choice.
+            defined.map_or(Ok(()), |defined| {
+                cluster::refuse_stale_disks(&guest.parameters.resource, &defined, false)
+            })?;
+            create(guest, config)?;
+        }
     }
     while let Err(error) = run_scripts(guest) {
         pause(guest.xl.deadline);
@@ -76,7 +86,7 @@ fn create(guest: &Guest<'_>, config: &Config) -> Result<(), AgentError> {
 
 pub(super) fn stop(guest: &Guest<'_>, operation: &Operation) -> Result<(), AgentError> {
     let left = guest.xl.deadline.left();
-    let wanted = guest.parameters.shutdown_timeout.unwrap_or(operation.two_thirds());
+    let wanted = operation.shutdown_wait(guest.parameters.shutdown_timeout.unwrap_or(operation.two_thirds()));
     let patience = Deadline::after(wanted.min(left - DESTROY_RESERVE.min(left / 4)));
     if let Some(transfer) = Transfer::noted(guest.notes)
         && !transfer.cut(patience)
@@ -125,7 +135,7 @@ fn ask(guest: &Guest<'_>, domain: &Domain) -> Result<(), AgentError> {
     guest.xl.run("shutdown", &["-F", &domain.id.to_string()]).map(drop)
 }
 
-pub(super) fn monitor(guest: &Guest<'_>) -> Result<OcfCode, AgentError> {
+pub(super) fn monitor(guest: &Guest<'_>, is_probe: bool) -> Result<OcfCode, AgentError> {
     match guest.look_past_reboot()? {
         None | Some((State::Incoming, _)) => Ok(OcfCode::NotRunning),
         Some((State::Suspended, _)) => Ok(OcfCode::Success),
@@ -140,6 +150,9 @@ pub(super) fn monitor(guest: &Guest<'_>) -> Result<OcfCode, AgentError> {
                 // A foreign copy that runs again is adopted.
                 guest.notes.remove(Note::Foreign)?;
                 run_scripts(guest)?;
+            }
+            if is_probe {
+                sessions::leave(guest, &domain);
             }
             sizing::set_utilization(guest, &domain);
             Ok(OcfCode::Success)

@@ -15,11 +15,11 @@ use super::guest::{Guest, State};
 use super::notes::Note;
 use super::transfer::Transfer;
 use super::xl::Domain;
-use super::{sizing, target};
+use super::{sessions, sizing, target};
 use crate::deadline::Deadline;
 use crate::operation::Operation;
 use crate::outcome::AgentError;
-use crate::program;
+use crate::{cluster, program};
 
 pub(super) const NO_SHADOW_PAGING: &str = "this Xen has no shadow paging and cannot live-migrate PV guests. \
     'op migrate_to on-fail=restart' allows stop and start instead. Or make the guest PVH or HVM";
@@ -44,9 +44,10 @@ pub(super) fn migrate_to(guest: &Guest<'_>, operation: &Operation) -> Result<(),
     if config["c_info"]["type"] == "pv" && !guest.xl.info()?.can_migrate_pv() {
         return Err(AgentError::generic(NO_SHADOW_PAGING));
     }
-    let address = target::address(guest, node)?;
-    target::check(guest, &domain, &config, &address)?;
-    let transfer = Transfer::begin(guest.notes, &domain, &address)?;
+    cluster::refuse_lesser_cpu(node)?;
+    let login = target::login(guest, node)?;
+    target::check(guest, &domain, &config, &login)?;
+    let transfer = Transfer::begin(guest.notes, &domain, &login)?;
     if guest.xl.deadline.poll(|| transfer.has_ended().then_some(())).is_none() {
         transfer.cut(Deadline::after((operation.timeout - operation.own_limit()) / 2));
         return Err(guest.error(&format!("did not reach {node} in time. Raise the timeout of migrate_to")));
@@ -55,7 +56,8 @@ pub(super) fn migrate_to(guest: &Guest<'_>, operation: &Operation) -> Result<(),
         let log = guest.notes.read(Note::Log).unwrap_or_default();
         eprintln!("{log}");
         return Err(AgentError::generic(format!(
-            "xl migrate to {address} failed: {}",
+            "xl migrate to {} failed: {}",
+            login.address,
             program::summary(&log)
         )));
     }
@@ -68,8 +70,14 @@ pub(super) fn migrate_to(guest: &Guest<'_>, operation: &Operation) -> Result<(),
 pub(super) fn migrate_from(guest: &Guest<'_>) -> Result<(), AgentError> {
     guest.notes.forget_migration()?;
     match guest.look()? {
-        Some((State::Arrived, domain)) => guest.xl.on(&domain, "unpause", &[])?,
-        Some((State::Running, _)) => return Ok(()),
+        Some((State::Arrived, domain)) => {
+            guest.xl.on(&domain, "unpause", &[])?;
+            sessions::leave(guest, &domain);
+        }
+        Some((State::Running, domain)) => {
+            sessions::leave(guest, &domain);
+            return Ok(());
+        }
         _ => return Err(guest.error("has not arrived here")),
     }
     sizing::share_memory(guest, 0);

@@ -10,6 +10,7 @@ mod migration;
 mod naming;
 mod notes;
 pub(crate) mod parameters;
+mod sessions;
 mod sizing;
 mod target;
 mod transfer;
@@ -55,8 +56,9 @@ fn act(action: &str) -> Result<i32, AgentError> {
     let has_no_file = parameters.xmfile.as_os_str().is_empty();
     match action {
         "monitor" | "status" => {
-            let found = lifecycle::monitor(&guest()?)?;
-            if variable("OCF_RESKEY_CRM_meta_interval").is_none_or(|interval| interval == "0") {
+            let is_probe = variable("OCF_RESKEY_CRM_meta_interval").is_none_or(|interval| interval == "0");
+            let found = lifecycle::monitor(&guest()?, is_probe)?;
+            if is_probe {
                 crate::identify::report(
                     crate::hypervisor::definition(&parameters.xmfile).and_then(|vm| vm.uuid),
                 );
@@ -67,7 +69,7 @@ fn act(action: &str) -> Result<i32, AgentError> {
             let config =
                 validity.and_then(|()| lifecycle::validate(&parameters, stored_definition(has_no_file)?, xl));
             let config = config.inspect_err(|_| notes.try_write(Note::Nameless, ""))?;
-            lifecycle::start(&guest()?, &config)?;
+            lifecycle::start(&guest()?, &config, stored_definition(false)?)?;
         }
         "stop" => lifecycle::stop(&guest()?, &operation)?,
         "migrate_to" => validity.and_then(|()| migration::migrate_to(&guest()?, &operation))?,

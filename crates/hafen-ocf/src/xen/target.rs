@@ -10,7 +10,7 @@ use crate::outcome::AgentError;
 use crate::program::{self, quoted};
 
 /// It never asks, and notices a dead target. Its connection is not shared, so that it ends with the process.
-pub(super) const SSH_OPTIONS: [&str; 5] = [
+const SSH_OPTIONS: [&str; 5] = [
     "-oBatchMode=yes",
     "-oConnectTimeout=20",
     "-oServerAliveInterval=5",
@@ -20,8 +20,13 @@ pub(super) const SSH_OPTIONS: [&str; 5] = [
 /// Between the parts of the target's answer. Login scripts may print something before the first.
 const SEPARATOR: &str = "//hafen//";
 
-/// Where ssh reaches the node.
-pub(super) fn address(guest: &Guest<'_>, node: &str) -> Result<String, AgentError> {
+/// How ssh reaches a node.
+pub(super) struct Login {
+    pub(super) address: String,
+    pub(super) options: Vec<String>,
+}
+
+pub(super) fn login(guest: &Guest<'_>, node: &str) -> Result<Login, AgentError> {
     let from_attribute = guest.parameters.node_ip_attribute.as_deref().and_then(|name| {
         let query = |lifetime| {
             let words = [
@@ -42,13 +47,21 @@ pub(super) fn address(guest: &Guest<'_>, node: &str) -> Result<String, AgentErro
             .inspect_err(|why| eprintln!("WARNING: using the name {node}, not its attribute {name}: {why}"))
             .ok()
     });
+    let in_network = crate::cluster::migration_address(node).filter(|_| from_attribute.is_none());
     let address = from_attribute.unwrap_or_else(|| node.to_owned());
     // `xl` puts it into a line for the shell.
     let is_plain = address.chars().all(|sign| sign.is_ascii_alphanumeric() || ".-_:%".contains(sign));
     if !is_plain || address.is_empty() || address.starts_with('-') {
         return Err(guest.error(&format!("cannot migrate to '{address}': that is no host name or address")));
     }
-    Ok(address)
+    // The name still selects the host's key and its settings.
+    let redirect = in_network
+        .into_iter()
+        .flat_map(|to| [format!("-oHostName={to}"), format!("-oHostKeyAlias={address}")]);
+    Ok(Login {
+        options: SSH_OPTIONS.iter().map(|option| (*option).to_owned()).chain(redirect).collect(),
+        address,
+    })
 }
 
 /// A path that the target must have, and what to say if it does not.
@@ -101,7 +114,7 @@ pub(super) fn check(
     guest: &Guest<'_>,
     domain: &Domain,
     config: &Value,
-    address: &str,
+    Login { address, options }: &Login,
 ) -> Result<(), AgentError> {
     let needs = needs(guest, config);
     let mut script = format!("echo {SEPARATOR}; xl info 2>&1; echo {SEPARATOR}; xl list; echo {SEPARATOR}");
@@ -109,7 +122,7 @@ pub(super) fn check(
         script += &format!("; test -e {} || echo {position}", quoted(&need.path));
     }
     let mut ssh = Command::new("ssh");
-    ssh.args(SSH_OPTIONS).arg(address).arg(format!("sh -c {}", quoted(&script)));
+    ssh.args(options).arg(address).arg(format!("sh -c {}", quoted(&script)));
     let answer = program::run(&mut ssh, guest.xl.deadline).map_err(|why| {
         AgentError::generic(format!("'ssh {address} xl info' must work for root without a question. Check the network, authorized_keys and known_hosts: {why}"))
     })?;

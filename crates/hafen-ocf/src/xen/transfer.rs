@@ -11,7 +11,7 @@ use hafen_sys::{ProcessIdentity, Signal};
 
 use super::guest::Guest;
 use super::notes::{Note, Notes};
-use super::target::SSH_OPTIONS;
+use super::target::Login;
 use super::watchers;
 use super::xl::Domain;
 use crate::deadline::Deadline;
@@ -27,10 +27,14 @@ pub(super) struct Transfer {
 }
 
 impl Transfer {
-    pub(super) fn begin(notes: &Notes, domain: &Domain, address: &str) -> Result<Self, AgentError> {
+    pub(super) fn begin(
+        notes: &Notes,
+        domain: &Domain,
+        Login { address, options }: &Login,
+    ) -> Result<Self, AgentError> {
         let failed = |error: io::Error| AgentError::generic(format!("cannot run xl migrate: {error}"));
         let log = hafen_sys::private_file(&notes.path(Note::Log)).map_err(failed)?;
-        let ssh = format!("ssh {}", SSH_OPTIONS.join(" "));
+        let ssh = format!("ssh {}", options.join(" "));
         let mut command = Command::new("sh");
         command.args(["-c", WRAPPER, "sh"]).arg(notes.path(Note::Left));
         command.args(["migrate", "-p", "-s", &ssh, &domain.id.to_string(), address]);

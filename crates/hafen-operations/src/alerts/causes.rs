@@ -14,6 +14,7 @@ use crate::{Condition, Picture, Problem, Urgency, failure_words, fencing_words, 
 const HOST: &str = "host-lost";
 const RESOURCE: &str = "resource-failed";
 const STOPPED: &str = "resource-stopped";
+const PAUSED: &str = "vm-paused";
 const TWICE: &str = "runs-twice";
 const DEGRADED: &str = "host-degraded";
 const QUORUM: &str = "no-quorum";
@@ -154,6 +155,7 @@ impl<'a> Scene<'a> {
             let Some(name) = &problem.resource else { continue };
             let kind = match problem.kind {
                 "runs-twice" if problem.urgency == Urgency::Human => TWICE,
+                "paused" => PAUSED,
                 // An old failure on record is not why a resource is down with its host.
                 "failure" | "failed" | "blocked" if self.is_down(name) && !self.is_host_missing() => RESOURCE,
                 _ => continue,
@@ -204,6 +206,12 @@ impl<'a> Scene<'a> {
                 firing(true, format!("{name} cannot run on any host"), vec![step])
             }
             (STOPPED, _) => resolved(format!("{name} {}", self.place(name))),
+            (PAUSED, _) => {
+                match problems.find(|one| one.kind == "paused" && one.resource.as_deref() == Some(name)) {
+                    Some(problem) => of_problem(problem, "check its storage"),
+                    None => resolved(format!("{name} is no longer paused")),
+                }
+            }
             (TWICE, _) => {
                 match problems.find(|one| one.kind == TWICE && one.resource.as_deref() == Some(name)) {
                     Some(problem) => of_problem(problem, "check its disks"),

@@ -1,17 +1,21 @@
 //! Reading and changing a definition. No change restarts the guest.
 
 use hafen_cib::Cib;
+use hafen_domain::{Followed, Guest, Hypervisor, Sizes};
 use hafen_protocol::client::ChangeRecord;
 use hafen_scheduler::GUESTS_DIFFER;
-use hafen_vm::{Guest, Hypervisor, Sizes, format_mib};
+use hafen_vm::format_mib;
 
 use super::create::sizes_in_words;
+use super::resource::Ban;
 use super::{Prepared, refuse, stored};
 use crate::history::state_before;
-use crate::hypervisor::{Question, Session};
+use crate::hypervisor::{DiskQuestion, Question, Session};
 use crate::problems::names;
 use crate::{Cluster, Failure, Transient};
 
+/// The attribute with the domains of a host that cannot migrate for now. A change of it has all VMs checked again.
+pub const GUESTS_BUSY: &str = "#guests-busy";
 /// So many letters tell how one guest differs.
 const DIFFERENCE_LETTERS_MAXIMUM: usize = 400;
 
@@ -48,11 +52,16 @@ impl Prepared {
             .iter()
             .map(|host| host.name().to_owned())
             .filter(|host| holders.is_empty() || holders.contains(host));
-        all.filter(|host| self.base.document().by_id(&format!("{id}-unfit-{host}")).is_none()).collect()
+        all.filter(|host| {
+            [Ban::Unfit, Ban::Lacking]
+                .iter()
+                .all(|ban| self.base.document().by_id(&ban.id(id, host)).is_none())
+        })
+        .collect()
     }
 
     /// Stores a new definition. Returns it as it was completed.
-    fn redefine(
+    pub(super) fn redefine(
         &mut self,
         vm: &str,
         mut new: Guest,
@@ -226,23 +235,37 @@ impl Cluster {
             change.hosts.must_be_complete()?;
             return refuse(format!("{vm} is not running"));
         };
-        let live: Guest = change.hosts.ask(&host, &Question::Live(old.clone()))?;
+        let live = if old.hypervisor != Hypervisor::Xl && change.hosts.is_current(&host) {
+            let Followed { definition, baseline } =
+                change.hosts.ask(&host, &Question::Disks(DiskQuestion::Accept(old.clone())))?;
+            let meaning = format!("the next `hafen vm accept {vm}` takes these changes again");
+            change.afterwards.push((
+                host,
+                Question::Disks(DiskQuestion::SetBaseline(old.clone(), baseline)),
+                meaning,
+            ));
+            definition
+        } else {
+            change.hosts.ask(&host, &Question::Live(old.clone()))?
+        };
         let how = change.redefine(vm, live, false, restrict)?.against(&old);
         change.lines.extend(how.map(|how| format!("  The definition will {how}.")));
         self.foresee(change)
     }
 
-    /// Tells the cluster how the guests on a host differ from their packed definitions, unless `told` says the same.
+    /// Tells the cluster how the guests on a host differ from their packed definitions, and which cannot migrate for now.
+    /// `reported` are the present values of those two attributes.
     pub fn report_differences(
         &mut self,
         host: &str,
         running: &[(String, String)],
-        told: &str,
+        reported: &[String; 2],
     ) -> Result<(), Failure> {
         let (ids, guests): (Vec<_>, Vec<_>) =
             running.iter().filter_map(|(id, packed)| Some((id, Guest::unpack(packed).ok()?))).unzip();
-        let found: Vec<Option<String>> =
-            Session::open(self.running()?, host)?.ask(&Question::Differences(guests))?;
+        let mut session = Session::open(self.running()?, host)?;
+        let found: Vec<Option<String>> = session.ask(&Question::Differences(guests))?;
+        let busy: Vec<String> = session.ask(&Question::Disks(DiskQuestion::Busy))?;
         let short = |how: String| {
             how.chars().filter(|sign| !sign.is_control()).take(DIFFERENCE_LETTERS_MAXIMUM).collect::<String>()
         };
@@ -252,13 +275,17 @@ impl Cluster {
             .filter_map(|(id, how)| Some(format!("{id} {}", short(how?))))
             .collect::<Vec<_>>()
             .join("\n");
-        if text == told {
-            return Ok(());
+        for ((name, value), before) in
+            [(GUESTS_DIFFER, text), (GUESTS_BUSY, busy.join(" "))].iter().zip(reported)
+        {
+            if value != before {
+                self.set_transient(&Transient {
+                    name,
+                    value: Some(value.as_str()).filter(|text| !text.is_empty()),
+                    ..Transient::default()
+                })?;
+            }
         }
-        self.set_transient(&Transient {
-            name: GUESTS_DIFFER,
-            value: Some(text.as_str()).filter(|text| !text.is_empty()),
-            ..Transient::default()
-        })
+        Ok(())
     }
 }

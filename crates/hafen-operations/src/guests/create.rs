@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use hafen_vm::{Guest, Hypervisor, Need, Recipe, Role, check_name, format_mib, virtual_machine};
+use hafen_domain::{Guest, Hypervisor, Need, Recipe, Role};
+use hafen_vm::{check_name, format_mib, virtual_machine};
 
 use super::ties::Fit;
 use super::{Prepared, all_stored, refuse, stored};
@@ -205,9 +206,16 @@ impl Cluster {
             disks.push((path, "raw".to_owned()));
         }
         let identities = identities();
-        let define = |disks: &[_]| {
-            wish.recipe.guest(hypervisor, has_hardware, disks, identities).map_err(Failure::Machine)
-        };
+        // A disk whose space is reserved would lose that by a discard.
+        let recipe = Recipe { discards: wish.storage.is_thin, ..wish.recipe.clone() };
+        if hypervisor == Hypervisor::Xl
+            && recipe.kernel.is_none()
+            && recipe.sizes.max_memory_mib > recipe.sizes.memory_mib
+        {
+            change.lines.push("  With --max-memory, Xen crashes a system that has no balloon driver, such as Windows Setup.".to_owned());
+        }
+        let define =
+            |disks: &[_]| recipe.guest(hypervisor, has_hardware, disks, identities).map_err(Failure::Machine);
         let fit = change.fit_new(&define(&disks)?, &files)?;
         for (path, format) in &mut disks {
             if let Some(offer) = fit.offers.get(&Need::Path(Role::Disk, path.clone())) {
@@ -250,6 +258,11 @@ impl Cluster {
         {
             return refuse(format!(
                 "{vm} must be off while its disks are copied. Run `hafen vm stop {vm}`, and wait for it"
+            ));
+        }
+        if !original.disk_log.jobs.is_empty() {
+            return refuse(format!(
+                "a disk of {vm} may be outdated. Choose the right file with `hafen vm resolve`"
             ));
         }
         let disks = (1..).zip(original.disks.iter().filter(|disk| disk.is_exclusive()));

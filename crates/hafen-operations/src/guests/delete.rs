@@ -1,7 +1,8 @@
 //! Deleting a virtual machine, and its disks on request.
 
 use hafen_cib::{Cib, Element};
-use hafen_vm::{Guest, Need, Role, virtual_machine};
+use hafen_domain::{Guest, Need, Role};
+use hafen_vm::virtual_machine;
 
 use super::{Prepared, refuse};
 use crate::hypervisor::Question;

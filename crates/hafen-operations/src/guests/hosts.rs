@@ -1,15 +1,16 @@
 //! Asking all hosts at once what they have.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::thread;
 
 use hafen_cib::Cib;
 use hafen_client::Waiting;
-use hafen_vm::{Disk, Guest, Role, VirtualMachine, virtual_machines};
+use hafen_domain::{Disk, Guest, Role};
+use hafen_vm::{VirtualMachine, virtual_machines};
 use serde::de::DeserializeOwned;
 
 use super::{all_stored, refuse};
-use crate::hypervisor::{Facts, Found, Question, Session};
+use crate::hypervisor::{DiskQuestion, Facts, Footprint, Found, Question, Session};
 use crate::{Cluster, Failure};
 
 pub(crate) struct Host {
@@ -106,6 +107,11 @@ impl Hosts {
         found.ok_or_else(|| Failure::Silent(format!("{host} does not answer")))?.session.ask(question)
     }
 
+    /// Whether a host answers all questions of this release.
+    pub(super) fn is_current(&self, host: &str) -> bool {
+        self.all.iter().any(|one| one.name() == host && one.facts.is_current())
+    }
+
     pub(super) fn found(&self) -> impl Iterator<Item = (&str, &Found)> {
         self.all.iter().flat_map(|host| host.guests.iter().map(|found| (host.name(), found)))
     }
@@ -141,12 +147,7 @@ impl Hosts {
         }
         for plain in virtual_machines(cib).into_iter().filter_map(|vm| vm.definition) {
             let mut guest = Guest::default();
-            guest.disks.extend(plain.disks.into_iter().map(|source| Disk {
-                target: String::new(),
-                source,
-                role: Role::Disk,
-                is_shareable: false,
-            }));
+            guest.disks.extend(plain.disks.iter().map(|source| Disk::raw("", source)));
             all.push((plain.name, guest));
         }
         all.retain(|(_, guest)| guest.name != name);
@@ -179,26 +180,71 @@ impl Hosts {
         Ok(pairs.flat_map(|(chain, user)| chain.into_iter().map(move |base| (base, user.clone()))).collect())
     }
 
-    /// Refuses a guest that has a disk, MAC address or UUID of another one.
+    /// The files and devices that these sources occupy on a host.
+    fn footprints(
+        &mut self,
+        host: &str,
+        sources: Vec<String>,
+    ) -> Result<BTreeMap<String, Footprint>, Failure> {
+        let found: Vec<Footprint> = if self.is_current(host) {
+            self.ask(host, &Question::Disks(DiskQuestion::Footprints(sources.clone())))?
+        } else {
+            let real: Vec<String> = self.ask(host, &Question::Resolve(sources.clone()))?;
+            let bases: Vec<BTreeSet<String>> = self.ask(host, &Question::Bases(sources.clone()))?;
+            real.into_iter()
+                .zip(bases)
+                .map(|(real, bases)| Footprint { own: [real].into(), bases, ..Footprint::default() })
+                .collect()
+        };
+        Ok(sources.into_iter().zip(found).collect())
+    }
+
+    /// Refuses a guest that has a disk, MAC address, UUID or port of another one.
     pub(super) fn must_be_unique(&mut self, cib: &Cib, home: &str, guest: &Guest) -> Result<(), Failure> {
         let (others, name) = (self.others(cib, &guest.name), &guest.name);
         let disks = others.iter().flat_map(|(_, other)| &other.disks).chain(&guest.disks);
-        let real = self.resolve(home, disks.map(|disk| disk.source.clone()))?;
-        let real = |path: &str| real.get(path).map_or(path, String::as_str).to_owned();
-        let mut seen = std::collections::BTreeSet::new();
-        if let Some(disk) =
-            guest.disks.iter().find(|disk| disk.is_exclusive() && !seen.insert(real(&disk.source)))
+        let sources: BTreeSet<String> = disks.map(|disk| disk.source.clone()).collect();
+        let footprints = self.footprints(home, Vec::from_iter(sources))?;
+        let both = |one: &str, other: &str| footprints.get(one).zip(footprints.get(other));
+        let overlap =
+            |one: &str, other: &str| both(one, other).is_some_and(|(one, other)| one.overlaps(other));
+        let is_base_of = |disk: &Disk, upper: &Disk| {
+            disk.role == Role::Disk
+                && both(&disk.source, &upper.source)
+                    .is_some_and(|(own, upper)| !own.own.is_disjoint(&upper.bases))
+        };
+        for (at, disk) in guest.disks.iter().enumerate().filter(|(_, disk)| disk.is_exclusive()) {
+            if guest.disks[..at]
+                .iter()
+                .any(|earlier| earlier.is_exclusive() && overlap(&disk.source, &earlier.source))
+            {
+                return refuse(format!("{name} has the disk {} twice", disk.source));
+            }
+        }
+        for (other, theirs) in
+            others.iter().flat_map(|(words, other)| other.disks.iter().map(move |disk| (words, disk)))
         {
-            return refuse(format!("{name} has the disk {} twice", disk.source));
+            if let Some(disk) = guest.disks.iter().find(|disk| is_base_of(disk, theirs)) {
+                return refuse(format!(
+                    "{} is a backing file of {other}, which {name} would damage. Give {name} a copy",
+                    disk.source
+                ));
+            }
+            // A stopped VM can be a template. Its agent refuses to start it below a newer overlay.
+            let is_live =
+                |(_, found): (_, &Found)| found.live.as_ref().is_some_and(|live| live.disks.contains(theirs));
+            let runs = || {
+                hafen_vm::virtual_machine(cib, other).is_some_and(|vm| vm.should_run)
+                    || self.found().any(is_live)
+            };
+            if let Some(disk) = guest.disks.iter().find(|disk| is_base_of(theirs, disk) && runs()) {
+                let (base, disk) = (&theirs.source, &disk.source);
+                return refuse(format!(
+                    "{other} writes {base}, which would damage {name}: it is a backing file of {disk}. Use a copy as the base"
+                ));
+            }
         }
-        let bases = self.bases(home, &others)?;
-        let mut written = guest.disks.iter().filter(|disk| disk.role == Role::Disk).map(|disk| &disk.source);
-        if let Some((disk, other)) = written.find_map(|disk| Some((disk, bases.get(&real(disk))?))) {
-            return refuse(format!(
-                "{disk} is a backing file of {other}, which {name} would damage. Give {name} a copy"
-            ));
-        }
-        match others.iter().find_map(|(words, other)| Some((words, guest.clash(other, real)?))) {
+        match others.iter().find_map(|(words, other)| Some((words, guest.clash(other, overlap)?))) {
             Some((other, what)) => {
                 refuse(format!("{name} and {other} both have {what}. Change or remove one of them"))
             }

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use hafen_vm::{Guest, VirtualMachine, VmAgent, process_name, virtual_machine, virtual_machines};
+use hafen_domain::{Followed, Guest, Hypervisor};
+use hafen_vm::{VirtualMachine, VmAgent, process_name, virtual_machine, virtual_machines};
 
 use super::create::sizes_in_words;
 use super::ties::needs_of;
 use super::{Prepared, refuse};
-use crate::hypervisor::{Found, Question};
+use crate::hypervisor::{DiskQuestion, Found, Question};
 use crate::{Cluster, Failure};
 
 /// What is taken over.
@@ -108,7 +109,7 @@ impl Prepared {
             self.hosts.found().filter(|(_, found)| found.name == name && found.file.is_none()).collect();
         let is_another = |other: &Guest| {
             other.uuid != guest.uuid
-                && other.clash(&guest, str::to_owned).is_none()
+                && other.clash(&guest, |_, _| false).is_none()
                 && other.disks != guest.disks
         };
         if let Some((host, _)) = own.iter().find(|(_, found)| found.defined.as_ref().is_some_and(is_another))
@@ -118,6 +119,20 @@ impl Prepared {
             ));
         }
         let holders: Vec<String> = own.iter().map(|(host, _)| (*host).to_owned()).collect();
+        if let Some((host, _)) = running
+            .as_ref()
+            .filter(|(host, _)| guest.hypervisor != Hypervisor::Xl && self.hosts.is_current(host))
+        {
+            let Followed { definition, baseline } =
+                self.hosts.ask(host, &Question::Disks(DiskQuestion::Follow(guest.clone())))?;
+            let meaning = format!("changes of the disks of {name} are compared with its definition");
+            self.afterwards.push((
+                host.clone(),
+                Question::Disks(DiskQuestion::SetBaseline(guest, baseline)),
+                meaning,
+            ));
+            guest = definition;
+        }
         let homes =
             running.as_ref().map_or_else(|| self.homes(&id, &holders), |(host, _)| vec![host.clone()]);
         let fit = self.hosts.fit(&self.base, guest.hypervisor, &needs_of(&guest, live), &homes)?;
@@ -176,8 +191,15 @@ impl Cluster {
                 Import::Given(guest) => ([guest.name.clone()].into(), Some(&**guest)),
             };
             for name in names {
-                match change.import(&name, given, restrict) {
-                    Err(Failure::Machine(why)) => change.refused.push(why),
+                let steps = change.afterwards.len();
+                match change.import(&name, given, restrict).inspect_err(|_| change.afterwards.truncate(steps))
+                {
+                    Err(Failure::Machine(why))
+                        if why.split_whitespace().any(|word| word.trim_matches(['\'', '.', ',']) == name) =>
+                    {
+                        change.refused.push(why)
+                    }
+                    Err(Failure::Machine(why)) => change.refused.push(format!("{name} is left out. {why}")),
                     other => other?,
                 }
             }

@@ -5,20 +5,23 @@ use std::path::Path;
 
 use hafen_cib::views::{Resource, ResourceKind};
 use hafen_cib::{Cib, Element};
+use hafen_domain::{Guest, Hypervisor, Need};
 use hafen_scheduler::capacity::{CPU, Capacity, MEMORY};
 use hafen_scheduler::explain::names;
 use hafen_scheduler::{parameters_digest, preview};
-use hafen_vm::{DEFINITION, Guest, Hypervisor, Need, XlConfig, format_mib, free_id};
+use hafen_vm::{DEFINITION, XlConfig, format_mib, free_id};
 
 use super::ties::Fit;
-use super::{Prepared, all_stored, refuse};
-use crate::capacity::{fill_host, set_value};
+use super::{Prepared, all_stored, fill_host, refuse};
+use crate::capacity::set_value;
 use crate::cluster::now;
 use crate::{Failure, reconfigured};
 
+/// What the previous release gave to all guests.
+const OLD_MIGRATION_TIMEOUT: &str = "1200s";
+
 /// The resource that mounts or activates a path, with the group or clone around it.
-pub(super) fn storage_of<'c>(cib: &'c Cib, need: &Need) -> Option<Resource<'c>> {
-    let Need::Path(_, path) = need else { return None };
+pub(super) fn storage_of<'c>(cib: &'c Cib, path: &str) -> Option<Resource<'c>> {
     let folder = |one: Resource<'_>| match one.agent_type() {
         "Filesystem" => one.instance_attribute("directory").map(str::to_owned),
         "LVM" => Some(format!("/dev/{}", one.instance_attribute("volgrpname")?)),
@@ -51,6 +54,53 @@ fn constrain(cib: &mut Cib, kind: &str, id: &str, attributes: &[(&str, &str)]) -
     true
 }
 
+/// Makes a resource start after its storage, and on the same host. Returns whether that is new.
+pub(super) fn order_after(cib: &mut Cib, id: &str, storage: &str) -> bool {
+    if cib.resource(id).is_none_or(|resource| resource.parent().is_some()) {
+        return false;
+    }
+    constrain(cib, "rsc_order", &format!("{id}-after-{storage}"), &[("first", storage), ("then", id)]);
+    constrain(
+        cib,
+        "rsc_colocation",
+        &format!("{id}-with-{storage}"),
+        &[("rsc", id), ("with-rsc", storage), ("score", "INFINITY")],
+    )
+}
+
+/// A constraint by which the checks keep a VM off a host.
+#[derive(Clone, Copy)]
+pub(super) enum Ban {
+    /// It is lifted only by a comparison with a host that the VM may run on.
+    Unfit,
+    /// The cluster found something missing there. It is lifted as soon as the host has that.
+    Lacking,
+}
+
+impl Ban {
+    pub(super) fn id(self, vm: &str, host: &str) -> String {
+        format!("{vm}-{}-{host}", if matches!(self, Self::Unfit) { "unfit" } else { "lacks-on" })
+    }
+
+    pub(super) fn add(self, cib: &mut Cib, vm: &str, host: &str) {
+        constrain(
+            cib,
+            "rsc_location",
+            &self.id(vm, host),
+            &[("rsc", vm), ("node", host), ("score", "-INFINITY")],
+        );
+    }
+}
+
+/// Whether any constraint keeps a VM off a host by their names.
+pub(super) fn is_banned(cib: &Cib, vm: &str, host: &str) -> bool {
+    let wanted = [("rsc", vm), ("node", host), ("score", "-INFINITY")];
+    cib.constraints()
+        .into_iter()
+        .flat_map(Element::children)
+        .any(|one| wanted.iter().all(|(name, value)| one.attribute(name) == Some(value)))
+}
+
 impl Prepared {
     /// Refuses a guest that could not run, or not on all hosts unless it may be restricted to some.
     pub(super) fn judge(
@@ -64,12 +114,7 @@ impl Prepared {
         if unfit.contains(fit.home.as_str()) {
             return refuse(format!("{name} cannot run:{}", fit.words()));
         }
-        let is_banned = |host: &&str| {
-            let wanted = [("rsc", id), ("node", host), ("score", "-INFINITY")];
-            let mut constraints = self.work.constraints().into_iter().flat_map(Element::children);
-            constraints.any(|one| wanted.iter().all(|(name, value)| one.attribute(name) == Some(value)))
-        };
-        if !restrict && !unfit.iter().all(is_banned) {
+        if !restrict && !unfit.iter().all(|host| is_banned(&self.work, id, host)) {
             return refuse(format!(
                 "{name} cannot run on all hosts:{}\n  Or add --restrict, which keeps it off those hosts.",
                 fit.words()
@@ -86,7 +131,7 @@ impl Prepared {
                 .max()
                 .unwrap_or(0)
         };
-        if guest.sizes.max_memory_mib > most(MEMORY) {
+        if guest.sizes.max_memory_mib.saturating_sub(self.huge_pages_of(guest)) > most(MEMORY) {
             let [wanted, most] = [guest.sizes.max_memory_mib, most(MEMORY)].map(format_mib);
             return refuse(format!(
                 "{name} needs up to {wanted} of memory, and the largest host has {most} for VMs (its utilization {MEMORY})"
@@ -102,15 +147,20 @@ impl Prepared {
         self.hosts.must_be_unique(&self.work, &fit.home, guest)
     }
 
-    fn why_immovable(&self, guest: &Guest) -> Option<String> {
+    pub(super) fn why_immovable(&self, guest: &Guest, fit: &Fit) -> Option<String> {
         let is_pv = guest.hypervisor == Hypervisor::Xl && XlConfig::parse(&guest.text).is_pv();
         let pv = (is_pv && self.hosts.all.iter().all(|host| !host.facts.migrates_pv))
             .then_some("this Xen cannot migrate PV guests");
-        let mut storage = guest.needs.iter().filter_map(|need| storage_of(&self.work, need));
+        let mut storage = guest.needs.iter().flat_map(|need| fit.storage(&self.work, need));
         let single = storage
             .find(|one| one.kind() != ResourceKind::Clone)
             .map(|one| format!("{} runs on one host at a time", one.id()));
-        guest.immovable.clone().or(pv.map(str::to_owned)).or(single)
+        let has_old_swtpm = fit
+            .ties
+            .iter()
+            .any(|((need, _), hosts)| *need == Need::TpmMigration && hosts.contains(&fit.home));
+        let tpm = has_old_swtpm.then_some("swtpm before 0.8 cannot hand over its TPM");
+        guest.immovable.clone().or(pv.or(tpm).map(str::to_owned)).or(single)
     }
 
     /// Adds a resource for a guest.
@@ -142,9 +192,14 @@ impl Prepared {
     /// Stores a resource's definition, with what follows from it.
     pub(super) fn store(&mut self, id: &str, guest: Guest, fit: &Fit) {
         let Some(resource) = self.work.resource(id) else { return };
-        let (primitive, is_alone) = (resource.element().node(), resource.parent().is_none());
+        let primitive = resource.element().node();
+        let old_default = resource.operation("migrate_to", 0).map(|one| one.element());
+        let old_default = old_default
+            .filter(|one| one.attribute("timeout") == Some(OLD_MIGRATION_TIMEOUT))
+            .map(Element::node);
         let is_undecided = resource.instance_attribute("assume_shared_storage").is_none();
-        if let Some(why) = self.why_immovable(&guest).filter(|_| resource.meta_boolean("allow-migrate")) {
+        if let Some(why) = self.why_immovable(&guest, fit).filter(|_| resource.meta_boolean("allow-migrate"))
+        {
             self.lines.push(format!("  It moves by shutdown and start, because {why}."));
             set_value(&mut self.work, primitive, "meta_attributes", "allow-migrate", false);
         }
@@ -155,51 +210,50 @@ impl Prepared {
             set_value(&mut self.work, primitive, "instance_attributes", "assume_shared_storage", true);
         }
         set_value(&mut self.work, primitive, "meta_attributes", DEFINITION, guest.packed());
-        set_value(&mut self.work, primitive, "utilization", MEMORY, guest.sizes.memory_mib);
-        set_value(&mut self.work, primitive, "utilization", CPU, guest.sizes.cpus);
-        for storage in guest
-            .needs
-            .iter()
-            .filter_map(|need| storage_of(&self.base, need))
-            .map(Resource::id)
-            .filter(|_| is_alone)
-        {
-            constrain(
-                &mut self.work,
-                "rsc_order",
-                &format!("{id}-after-{storage}"),
-                &[("first", storage), ("then", id)],
-            );
-            let together = [("rsc", id), ("with-rsc", storage), ("score", "INFINITY")];
-            if constrain(&mut self.work, "rsc_colocation", &format!("{id}-with-{storage}"), &together) {
+        self.set_guest_sizes(primitive, &guest);
+        old_default
+            .into_iter()
+            .for_each(|op| self.work.document_mut().set_attribute(op, "timeout", &guest.migration_timeout()));
+        for storage in guest.needs.iter().flat_map(|need| fit.storage(&self.base, need)).map(Resource::id) {
+            if order_after(&mut self.work, id, storage) {
                 self.lines.push(format!("  It starts after {storage}, and on the same host."));
             }
         }
         self.lines.extend(fit.words().lines().skip(1).map(str::to_owned));
+        if !guest.unchecked.is_empty() {
+            self.lines.push(format!(
+                "  Not checked on the hosts: {}.",
+                names(&Vec::from_iter(guest.unchecked.clone()))
+            ));
+        }
+        let older = fit
+            .partly_checked
+            .iter()
+            .map(|host| format!("  Not all was checked on {host}, which has an older release."));
+        self.lines.extend(older);
+        self.set_bans(id, &guest, fit);
+        self.guests.push((id.to_owned(), guest));
+    }
+
+    fn set_bans(&mut self, id: &str, guest: &Guest, fit: &Fit) {
         let mut banned = Vec::new();
         for host in &self.hosts.all {
-            let ban = format!("{id}-unfit-{}", host.name());
             if !host.facts.hypervisors.contains(&guest.hypervisor) || fit.unfit().contains(host.name()) {
-                constrain(
-                    &mut self.work,
-                    "rsc_location",
-                    &ban,
-                    &[("rsc", id), ("node", host.name()), ("score", "-INFINITY")],
-                );
+                Ban::Unfit.add(&mut self.work, id, host.name());
                 banned.push(host.name().to_owned());
-            } else if self.work.delete_id(&ban) {
+            } else if [Ban::Unfit, Ban::Lacking]
+                .map(|ban| self.work.delete_id(&ban.id(id, host.name())))
+                .contains(&true)
+            {
                 self.lines.push(format!("  It may run on {} again.", host.name()));
             }
         }
         self.lines.extend((!banned.is_empty()).then(|| format!("  It is kept off {}.", names(&banned))));
-        self.guests.push((id.to_owned(), guest));
     }
 
     /// Fills in the hosts' sizes. With its first guest, a cluster begins to place by size, unless that would disturb anything.
     pub(super) fn count_capacity(&mut self, live: &Cib) {
-        for host in self.hosts.all.iter().filter(|host| !host.facts.hypervisors.is_empty()) {
-            fill_host(&mut self.work, host.name(), &host.facts);
-        }
+        self.measure_hosts();
         if all_stored(&self.base).next().is_some() {
             return;
         }

@@ -3,14 +3,32 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_cib::Cib;
+use hafen_cib::views::Resource;
+use hafen_domain::{Guest, Hypervisor, Need};
 use hafen_scheduler::explain::names;
-use hafen_vm::{Guest, Hypervisor, Need, virtual_machine};
+use hafen_vm::virtual_machine;
 
 use super::hosts::{Hosts, in_parallel};
 use super::refuse;
 use super::resource::storage_of;
-use crate::hypervisor::{Offer, Question, identities};
+use crate::hypervisor::{Offer, Question, Session, identities};
 use crate::{Cluster, Failure};
+
+/// How a host falls short of a need. The text completes a sentence about the need.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Shortfall {
+    /// It lacks the thing, so a start there fails.
+    Lacks(String),
+    /// It has another thing than the guest's home, so a start there could succeed with the wrong data.
+    Differs(String),
+}
+
+impl Shortfall {
+    pub(super) fn text(&self) -> &str {
+        let (Self::Lacks(text) | Self::Differs(text)) = self;
+        text
+    }
+}
 
 /// How the hosts meet a guest's needs.
 pub(super) struct Fit {
@@ -19,80 +37,103 @@ pub(super) struct Fit {
     /// What that host has.
     pub(super) offers: BTreeMap<Need, Offer>,
     /// The hosts that fail a need in a certain way.
-    pub(super) ties: BTreeMap<(Need, String), Vec<String>>,
+    pub(super) ties: BTreeMap<(Need, Shortfall), Vec<String>>,
+    /// The hosts whose release cannot check all of the needs.
+    pub(super) partly_checked: BTreeSet<String>,
 }
 
 impl Fit {
     /// The hosts on which it cannot start.
     pub(super) fn unfit(&self) -> BTreeSet<&str> {
-        let hard = self.ties.iter().filter(|((need, _), _)| *need != Need::HostCpu);
+        self.unfit_by(|_| true)
+    }
+
+    /// Those of them with a certain kind of shortfall.
+    pub(super) fn unfit_by(&self, is_meant: impl Fn(&Shortfall) -> bool) -> BTreeSet<&str> {
+        let hard = self.ties.iter().filter(|((need, how), _)| !need.is_for_migration() && is_meant(how));
         hard.flat_map(|(_, hosts)| hosts).map(String::as_str).collect()
     }
 
     /// Each tie with its fix, on an indented line.
     pub(super) fn words(&self) -> String {
-        let line = |((need, how), hosts): (&(Need, String), &Vec<String>)| {
-            format!("\n  On {}, {} {how}. {}.", names(hosts), need.subject(), need.fix())
+        let line = |((need, how), hosts): (&(Need, Shortfall), &Vec<String>)| {
+            format!("\n  On {}, {} {}. {}.", names(hosts), need.subject(), how.text(), need.fix())
         };
         self.ties.iter().map(line).collect()
     }
-}
 
-/// How a host's offer falls short of that of the guest's home.
-fn shortcoming(need: &Need, home: &str, wanted: &Offer, offer: &Offer) -> Option<String> {
-    match need {
-        Need::Device(_) => Some("is missing".to_owned()),
-        Need::HostCpu => {
-            let features =
-                |offer: &Offer| offer.identity.split_whitespace().map(str::to_owned).collect::<BTreeSet<_>>();
-            let lacking = Vec::from_iter(&features(wanted) - &features(offer));
-            (!lacking.is_empty())
-                .then(|| format!("lacks {} for a live migration from {home}", names(&lacking)))
-        }
-        _ => (wanted.identity != offer.identity).then(|| format!("is not the one that {home} has")),
+    /// The resources that mount or activate the files of a need, however the definition spells them.
+    pub(super) fn storage<'c>(&self, cib: &'c Cib, need: &Need) -> Vec<Resource<'c>> {
+        let Need::Path(_, path) = need else { return Vec::new() };
+        let offer = self.offers.get(need);
+        let own = storage_of(cib, path).or_else(|| storage_of(cib, &offer?.path));
+        let parts =
+            offer.into_iter().flat_map(|offer| &offer.parts).filter_map(|part| storage_of(cib, &part.path));
+        own.into_iter().chain(parts).collect()
     }
 }
 
-impl Hosts {
-    /// Asks the hosts that have the hypervisor. The guest's home is the first of `homes`, or of all, that meets the most needs.
-    pub(super) fn fit(
-        &mut self,
-        cib: &Cib,
-        hypervisor: Hypervisor,
-        needs: &BTreeSet<Need>,
-        homes: &[String],
-    ) -> Result<Fit, Failure> {
-        let mut able: Vec<_> =
-            self.all.iter_mut().filter(|host| host.facts.hypervisors.contains(&hypervisor)).collect();
-        let needs: Vec<Need> = needs.iter().cloned().collect();
-        let marks: Vec<String> = able.iter().map(|_| format!(".hafen-{}", identities().uuid())).collect();
-        let marked = in_parallel(able.iter_mut().zip(&marks), |(host, mark)| {
-            host.session.ask(&Question::Mark(needs.clone(), mark.clone()))
-        });
-        marked.into_iter().collect::<Result<(), _>>()?;
-        let question = Question::Offers(needs.clone(), marks);
-        let answers =
-            in_parallel(able.iter_mut(), |host| Ok((host.name().to_owned(), host.session.ask(&question)?)));
-        let answers: Vec<(String, Vec<Result<Offer, String>>)> =
-            answers.into_iter().collect::<Result<_, Failure>>()?;
-        let best = answers.iter().min_by_key(|(host, offers)| {
-            (!homes.contains(host), offers.iter().filter(|offer| offer.is_err()).count())
-        });
-        let Some((home, own)) = best else {
-            self.must_be_complete()?;
-            return refuse(format!("no host runs {}", hypervisor.as_str()));
+/// The features of one host's CPU that another lacks.
+fn lacking_features(wanted: &Offer, offer: &Offer) -> Vec<String> {
+    let is_detailed = wanted.more_features.is_some() && offer.more_features.is_some();
+    let features = |offer: &Offer| {
+        let more = offer.more_features.iter().flatten().filter(|_| is_detailed).cloned();
+        offer.identity.split_whitespace().map(str::to_owned).chain(more).collect::<BTreeSet<_>>()
+    };
+    Vec::from_iter(&features(wanted) - &features(offer))
+}
+
+/// How a host's offer differs from that of the guest's home.
+fn difference(need: &Need, home: &str, wanted: &Offer, offer: &Offer) -> Option<String> {
+    let not_the_one = format!("is not the one that {home} has");
+    match need {
+        Need::Device(_) => Some("is missing".to_owned()),
+        Need::HostCpu => {
+            let lacking = lacking_features(wanted, offer);
+            (!lacking.is_empty())
+                .then(|| format!("lacks {} for a live migration from {home}", names(&lacking)))
+        }
+        _ if wanted.identity != offer.identity => Some(not_the_one),
+        _ => match wanted.parts.iter().zip(&offer.parts).find(|(own, theirs)| !own.matches(theirs))? {
+            (_, theirs) if theirs.path == offer.path => Some(not_the_one),
+            (_, theirs) => Some(format!("includes {}, which {not_the_one}", theirs.path)),
+        },
+    }
+}
+
+/// The hosts' answers about needs. A host lacks the entries that its release cannot check.
+pub(super) struct Answers(Vec<(String, Offers)>);
+
+type Offers = BTreeMap<Need, Result<Offer, String>>;
+
+impl Answers {
+    /// The fit of a guest with some of these needs. Its home is the first of `homes`, or of all, that meets the most of them.
+    pub(super) fn fit(&self, cib: &Cib, needs: &BTreeSet<Need>, homes: &[String]) -> Option<Fit> {
+        let failures = |offers: &BTreeMap<Need, Result<_, _>>| {
+            needs.iter().filter(|need| offers.get(need).is_some_and(Result::is_err)).count()
         };
-        let offers =
-            needs.iter().zip(own).filter_map(|(need, offer)| Some((need.clone(), offer.clone().ok()?)));
-        let mut fit = Fit { home: home.clone(), offers: offers.collect(), ties: BTreeMap::new() };
-        for (host, offers) in &answers {
+        let (home, own) =
+            self.0.iter().min_by_key(|(host, offers)| (!homes.contains(host), failures(offers)))?;
+        let offers = needs.iter().filter_map(|need| Some((need.clone(), own.get(need)?.clone().ok()?)));
+        let mut fit = Fit {
+            home: home.clone(),
+            offers: offers.collect(),
+            ties: BTreeMap::new(),
+            partly_checked: BTreeSet::new(),
+        };
+        for need in needs {
             // The cluster brings its own storage to where the guest runs.
-            for (need, offer) in
-                needs.iter().zip(offers).filter(|(need, _)| host == home || storage_of(cib, need).is_none())
-            {
-                let how = match (offer, fit.offers.get(need)) {
-                    (Err(how), _) => Some(how.clone()),
-                    (Ok(offer), Some(wanted)) if host != home => shortcoming(need, home, wanted, offer),
+            let is_brought = matches!(need, Need::Path(_, path) if storage_of(cib, path).is_some());
+            for (host, offers) in self.0.iter().filter(|(host, _)| host == home || !is_brought) {
+                let how = match (offers.get(need), fit.offers.get(need)) {
+                    (None, _) => {
+                        fit.partly_checked.insert(host.clone());
+                        None
+                    }
+                    (Some(Err(how)), _) => Some(Shortfall::Lacks(how.clone())),
+                    (Some(Ok(offer)), Some(wanted)) if host != home => {
+                        difference(need, home, wanted, offer).map(Shortfall::Differs)
+                    }
                     _ => None,
                 };
                 if let Some(how) = how {
@@ -100,7 +141,55 @@ impl Hosts {
                 }
             }
         }
-        Ok(fit)
+        Some(fit)
+    }
+}
+
+impl Hosts {
+    /// Asks the hosts that have the hypervisor how they meet these needs.
+    pub(super) fn answers(
+        &mut self,
+        hypervisor: Hypervisor,
+        needs: &BTreeSet<Need>,
+    ) -> Result<Answers, Failure> {
+        let able = self.all.iter_mut().filter(|host| host.facts.hypervisors.contains(&hypervisor));
+        let mut able: Vec<_> = able
+            .map(|host| {
+                let asked = |need: &Need| {
+                    if host.facts.is_current() { Some(need.clone()) } else { need.for_previous_release() }
+                };
+                let (own, asked): (Vec<&Need>, Vec<Need>) =
+                    needs.iter().filter_map(|need| Some((need, asked(need)?))).unzip();
+                (host, own, asked)
+            })
+            .collect();
+        let marks: Vec<String> = able.iter().map(|_| format!(".hafen-{}", identities().uuid())).collect();
+        let marked = in_parallel(able.iter_mut().zip(&marks), |((host, _, asked), mark)| {
+            host.session.ask(&Question::Mark(asked.clone(), mark.clone()))
+        });
+        marked.into_iter().collect::<Result<(), _>>()?;
+        let answers = in_parallel(able.into_iter(), |(host, own, asked)| {
+            let offers: Vec<Result<Offer, String>> =
+                host.session.ask(&Question::Offers(asked, marks.clone()))?;
+            Ok((host.name().to_owned(), own.into_iter().cloned().zip(offers).collect()))
+        });
+        answers.into_iter().collect::<Result<_, _>>().map(Answers)
+    }
+
+    /// The same for one guest, with the comparison.
+    pub(super) fn fit(
+        &mut self,
+        cib: &Cib,
+        hypervisor: Hypervisor,
+        needs: &BTreeSet<Need>,
+        homes: &[String],
+    ) -> Result<Fit, Failure> {
+        match self.answers(hypervisor, needs)?.fit(cib, needs, homes) {
+            Some(fit) => Ok(fit),
+            None => {
+                self.must_be_complete().and_then(|()| refuse(format!("no host runs {}", hypervisor.as_str())))
+            }
+        }
     }
 }
 
@@ -110,6 +199,21 @@ pub(super) fn needs_of(defined: &Guest, live: Option<&Guest>) -> BTreeSet<Need> 
 }
 
 impl Cluster {
+    /// The features of this host's CPU that another host lacks.
+    pub fn cpu_features_lacking_on(&mut self, target: &str) -> Result<Vec<String>, Failure> {
+        let client = self.running()?;
+        let (here, question) = (client.status()?.host, Question::Offers(vec![Need::HostCpu], Vec::new()));
+        let offer = |host: &str| {
+            let offers: Vec<Result<Offer, String>> = Session::open(client, host)?.ask(&question)?;
+            offers
+                .into_iter()
+                .flatten()
+                .next()
+                .ok_or_else(|| Failure::Silent(format!("{host} does not report its CPU")))
+        };
+        Ok(lacking_features(&offer(&here)?, &offer(target)?))
+    }
+
     /// Refuses the move of a guest whose definition the cluster keeps, if the host lacks something for it. What cannot be found out
     /// hinders no move.
     pub fn check_move(&mut self, vm: &str, to: &str) -> Result<(), Failure> {
@@ -135,15 +239,39 @@ impl Cluster {
             ));
         }
         let is_live = !from.is_empty() && virtual_machine(&cib, vm).is_some_and(|vm| vm.allow_migrate);
-        let live =
-            hosts.running(&guest.name).ok().flatten().and_then(|(_, found)| found.live).filter(|_| is_live);
+        let running = hosts.running(&guest.name).ok().flatten().filter(|(host, _)| is_live && host != to);
+        let (busy, live) = running.map(|(_, found)| (found.busy, found.live)).unwrap_or_default();
+        if let Some(why) = busy {
+            return refuse(format!("{vm} cannot migrate now, because {why}"));
+        }
         let Ok(mut fit) = hosts.fit(&cib, guest.hypervisor, &live.unwrap_or(guest.clone()).needs, &from)
         else {
             return Ok(());
         };
         fit.ties.retain(|(need, _), hosts| {
-            hosts.iter().any(|host| host == to) && (is_live || *need != Need::HostCpu)
+            hosts.iter().any(|host| host == to) && (is_live || !need.is_for_migration())
         });
         if fit.ties.is_empty() { Ok(()) } else { refuse(format!("{vm} cannot move to {to}:{}", fit.words())) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn cpu(identity: &str, more: Option<&[&str]>) -> Offer {
+        let more_features = more.map(|all| all.iter().map(|flag| (*flag).to_owned()).collect());
+        Offer { identity: identity.to_owned(), more_features, ..Offer::default() }
+    }
+
+    #[test]
+    fn cpus_are_compared_by_what_both_releases_report() {
+        let (rome, naples) = (
+            cpu("AuthenticAMD avx2", Some(&["clwb", "rdpid", "smap"])),
+            cpu("AuthenticAMD avx2", Some(&["smap"])),
+        );
+        assert_eq!(lacking_features(&rome, &naples), ["clwb", "rdpid"]);
+        assert_eq!(lacking_features(&naples, &rome), [""; 0]);
+        assert_eq!(lacking_features(&rome, &cpu("AuthenticAMD", None)), ["avx2"]);
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use hafen_protocol::client::FailedOperation;
 use hafen_scheduler::{execution_status, exit_status, readable};
+use hafen_vm::Pause;
 
 use super::{Act, Problem, Urgency, names, remotes};
 use crate::{Condition, Picture};
@@ -13,7 +14,17 @@ pub(super) fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String, all: &
     let is_own = |failure: &&FailedOperation| {
         !status.remote_nodes.iter().any(|node| remotes::is_part_of(node, failure))
     };
-    for failures in alike(status.failed_operations.iter().filter(is_own)) {
+    // The monitor of a VM that waits for space reports that too.
+    let is_paused = |failure: &FailedOperation| {
+        failure.interval_ms > 0
+            && status
+                .resources
+                .iter()
+                .any(|one| one.id == failure.resource && one.paused == Some(Pause::IoError))
+    };
+    for failures in
+        alike(status.failed_operations.iter().filter(is_own).filter(|failure| !is_paused(failure)))
+    {
         all.extend(of_failures(picture, &failures, moment));
     }
 }

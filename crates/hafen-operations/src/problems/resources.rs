@@ -1,6 +1,8 @@
 //! Resources that do not run as they should, where nothing else tells why.
 
+use hafen_protocol::client::ResourceReport;
 use hafen_scheduler::Whereabouts;
+use hafen_vm::Pause;
 
 use super::{Act, Problem, Urgency, names};
 use crate::picture::is_fence_device;
@@ -16,6 +18,7 @@ pub(super) fn problems(picture: &Picture, all: &mut Vec<Problem>) {
     for (resource, _) in wrong.filter(|(resource, _)| !resource.hosts.is_empty()) {
         all.extend(of_active(picture, resource));
     }
+    all.extend(picture.status.resources.iter().filter_map(paused));
     let held: Vec<String> = all.iter().flat_map(|problem| problem.holds_up.clone()).collect();
     let idle: Vec<&Whereabouts> = picture
         .idle()
@@ -53,6 +56,26 @@ pub(super) fn problems(picture: &Picture, all: &mut Vec<Problem>) {
         let problem = Problem::new(urgency, condition, kind, format!("{id} does not run"), why);
         Problem { fix, resource: Some(name), ..problem }
     }));
+}
+
+/// A VM that is paused. The cluster does not restart it, since that would lose its memory and cure nothing.
+fn paused(vm: &ResourceReport) -> Option<Problem> {
+    let (pause, id, host) = (vm.paused?, &vm.id, vm.hosts.first()?);
+    let (urgency, condition, fix) = match pause {
+        Pause::IoError => (
+            Urgency::Human,
+            Condition::Wrong,
+            "Free some space or enlarge the pool. The VM then continues by itself".to_owned(),
+        ),
+        _ => (
+            Urgency::Risk,
+            Condition::Warn,
+            format!("Resume it on {host} with `virsh resume` or `xl unpause`"),
+        ),
+    };
+    let problem =
+        Problem::new(urgency, condition, "paused", format!("{id} is paused on {host} {}", pause.cause()), "");
+    Some(Problem { fix, host: Some(host.clone()), resource: Some(id.clone()), ..problem })
 }
 
 fn nothing_may_run(picture: &Picture) -> bool {

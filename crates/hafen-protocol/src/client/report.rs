@@ -244,6 +244,9 @@ pub struct ResourceReport {
     pub hosts: Vec<String>,
     /// Why it is so, if there is something to say.
     pub reason: String,
+    /// Why a VM in the state `running` is paused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub paused: Option<hafen_vm::Pause>,
     /// The operation, fencing or pause that delays its start: `the stop of db on host2`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for: Option<String>,

@@ -17,6 +17,10 @@ impl<'a> Cluster<'a> {
             && !known.start_pending
             && clean(current)
             && clean(known.placing.assigned_to)
+            && !known
+                .placing
+                .assigned_to
+                .is_some_and(|target| self.is_obstructed(&self.migration_obstacles(resource), target))
     }
 
     /// The steps of a migration. They are required when the stop and the start behind them are, and impossible when those

@@ -4,6 +4,9 @@ use crate::ledger::{Cause, Change};
 use crate::model::{Cluster, Discovery, Location, NodeIndex, ResourceId, Role, Task, Variant};
 use crate::score::{self, INFINITY};
 
+/// Outweighs ordinary preferences, and gives way to mandatory constraints.
+const NO_RESTART_SCORE: i32 = INFINITY / 10;
+
 impl<'a> Cluster<'a> {
     pub(crate) fn apply_criteria(&mut self) {
         self.apply_shutdown_locks();
@@ -14,6 +17,23 @@ impl<'a> Cluster<'a> {
         self.apply_stickiness();
         self.apply_failure_bans();
         self.apply_exclusive_discovery();
+        self.apply_migration_obstacles();
+    }
+
+    /// Makes a VM prefer the hosts that it can reach without a restart. A negative score for the others would be a ban.
+    fn apply_migration_obstacles(&mut self) {
+        for resource in self.resource_ids() {
+            let obstacles = self.migration_obstacles(resource);
+            if obstacles.iter().all(|obstacle| obstacle.hosts.is_empty()) {
+                continue;
+            }
+            for node in self.node_indices() {
+                let weight = &self.rsc(resource).placing.allowed[node.at()];
+                if weight.present && weight.score >= 0 && !self.is_obstructed(&obstacles, node) {
+                    self.add_score(resource, node, NO_RESTART_SCORE, Cause::NoRestart);
+                }
+            }
+        }
     }
 
     /// Adds to a score of a resource. A node that was not in its table now is.

@@ -44,6 +44,7 @@ pub(super) fn reason(entry: &Entry, placed: &dyn Fn(&str) -> Option<String>) -> 
         Reason::FailureThreshold => "it failed there as often as migration-threshold allows".to_owned(),
         Reason::FailedOperation => "an operation failed there in a way that bans it".to_owned(),
         Reason::FailedStop => "its stop failed there".to_owned(),
+        Reason::NoRestart => "it can run there without a restart".to_owned(),
         Reason::ShutdownLock => "it is kept for the host that was shut down (shutdown-lock)".to_owned(),
         Reason::ExclusiveDiscovery => "resource-discovery=exclusive names other hosts".to_owned(),
         Reason::Orphan => "it is no longer configured".to_owned(),

@@ -1,11 +1,13 @@
 //! What is configured about operations, and what their failure leads to.
 
+use hafen_cib::views::vm_timeout_ms;
 use hafen_cib::xml::Element;
 
 use super::history::OnFail;
 use super::nvpairs::{self, Values};
 use super::rules::{NextChange, RuleInput};
 use crate::model::{Cluster, Operation, ResourceId};
+use crate::score;
 
 impl<'a> Operation<'a> {
     /// An operation of an implied resource.
@@ -91,8 +93,15 @@ impl<'a> Cluster<'a> {
         {
             settings.insert("timeout".into(), timeout);
         }
+        let least_ms =
+            if settings.contains_key("timeout") { 0 } else { vm_timeout_ms(provider, &known.type_, task) };
         if let Some(defaults) = self.operation_defaults() {
             nvpairs::unpack(defaults, "meta_attributes", None, &input, &mut next, &mut settings);
+        }
+        if least_ms > 0
+            && settings.get("timeout").and_then(|text| score::parse_milliseconds(text)) < Some(least_ms)
+        {
+            settings.insert("timeout".into(), format!("{least_ms}ms"));
         }
         settings
     }

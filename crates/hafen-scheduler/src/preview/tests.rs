@@ -99,3 +99,46 @@ fn what_switches_protection_off_is_told() {
     ended.set_property("maintenance-mode", "false");
     assert_eq!(preview(&maintenance, &ended, NOW).gaps, []);
 }
+
+/// The preview of emptying host1, which has these obstacles for vm1.
+fn leaving_with(obstacles: &str) -> Preview {
+    let vm = dummy("vm1").replace(
+        "/>",
+        r#"><meta_attributes id="m"><nvpair id="m-a" name="allow-migrate" value="true"/></meta_attributes></primitive>"#,
+    );
+    let away = r#"<rsc_location id="away" rsc="vm1" node="host1" score="-INFINITY"/>"#;
+    let liked = r#"<rsc_location id="liked" rsc="vm1" node="host2" score="100"/>"#;
+    let [before, after] = [liked.replace("host2", "host1"), format!("{liked}{away}")].map(|constraints| {
+        let mut cib = cluster(&vm, &constraints, "", &RUNNING[..1]);
+        let state =
+            cib.node_states().find(|state| state.attribute("uname") == Some("host1")).expect("host1").node();
+        let document = cib.document_mut();
+        let transient = document.append_element(state, "transient_attributes");
+        let set = document.append_new(transient, "instance_attributes").with("id", "t").node();
+        let pair = document.append_new(set, "nvpair").with("id", "t-o");
+        pair.with("name", crate::obstacles::MIGRATION_OBSTACLES).with("value", obstacles);
+        cib
+    });
+    preview(&before, &after, NOW)
+}
+
+#[test]
+fn a_vm_leaves_for_a_host_that_it_can_migrate_to_and_otherwise_restarts() {
+    let move_of = |preview: &Preview| match &preview.consequences[..] {
+        [one] => format!("{} to {}", one.verb, one.to.as_deref().unwrap_or_default()),
+        others => panic!("{others:?}"),
+    };
+    assert_eq!(move_of(&leaving_with("other host2 no")), "Migrate to host2");
+    let around = leaving_with("vm1 host2 host2 lacks avx2");
+    assert_eq!((move_of(&around).as_str(), around.warnings), ("Migrate to host3", Vec::new()));
+    let cold = leaving_with("vm1 host2 host2 lacks avx2\nvm1 host3 host3 lacks aes");
+    assert_eq!(move_of(&cold), "Move to host2");
+    assert_eq!(cold.warnings, ["vm1 moves to host2 by shutdown and start, because host2 lacks avx2"]);
+}
+
+#[test]
+fn a_passing_obstacle_restarts_nothing_and_is_named() {
+    let preview = leaving_with("vm1 - it has a snapshot");
+    assert!(!preview.interrupts());
+    assert_eq!(preview.warnings, ["vm1 cannot migrate now and stays where it is, because it has a snapshot"]);
+}

@@ -65,3 +65,29 @@ fn a_failure_of_an_earlier_migration_says_nothing_of_this_one() {
         assert_eq!(actions, ["start on b", "stop on b"], "it runs nowhere: {time}");
     }
 }
+
+#[test]
+fn a_vm_gets_its_agents_timeouts_unless_it_has_its_own() {
+    let start_ms = |agent: &str, operations: &str| {
+        let xml = format!(
+            "<cib validate-with='pacemaker-4.0' epoch='1' num_updates='0' admin_epoch='0' have-quorum='1'><configuration><crm_config>\
+             <cluster_property_set id='o'><nvpair id='s' name='stonith-enabled' value='false'/></cluster_property_set></crm_config>\
+             <nodes><node id='a' uname='a'/></nodes><resources><primitive id='vm' class='ocf' provider='hafen' type='{agent}'>\
+             <operations>{operations}</operations></primitive></resources><constraints/><op_defaults><meta_attributes id='d'>\
+             <nvpair id='t' name='timeout' value='60s'/></meta_attributes></op_defaults></configuration><status>\
+             <node_state id='a' uname='a' in_ccm='1' crmd='1' join='member' expected='member'/></status></cib>"
+        );
+        let cib = Cib::parse(&xml).expect("a CIB");
+        let planned = schedule(&cib, NOW).actions.into_iter().find_map(|action| match action.kind {
+            ActionKind::Resource { task, timeout_ms, .. } if task == "start" => Some(timeout_ms),
+            _ => None,
+        });
+        assert_eq!(planned, cib.resource("vm").map(|vm| vm.operation_timeout_ms("start", 0)));
+        planned.expect("a start")
+    };
+    let own = "<op id='op' name='start' interval='0' timeout='30s'/>";
+    assert_eq!(
+        [start_ms("libvirt", ""), start_ms("libvirt", own), start_ms("ping", "")],
+        [180_000, 30_000, 60_000]
+    );
+}

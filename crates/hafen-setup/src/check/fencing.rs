@@ -110,14 +110,14 @@ fn covered(cib: &Cib, devices: &[FencingDevice<'_>], hosts: &[String], lines: &m
 
 /// What the checks of the configuration say about devices.
 fn rules(cib: &Cib, devices: &[FencingDevice<'_>], has_quorum_device: bool, lines: &mut Lines) {
+    let (race, watchdog) = (checks::check_fence_race(cib), checks::check_watchdog(cib, 0));
     for finding in checks::check(cib) {
         let about = |device: &FencingDevice<'_>| {
             finding.id == device.id() || finding.problem.contains(&format!("`{}`", device.id()))
         };
-        let lacks_delay = !devices.iter().any(about) && finding.mend.contains("pcmk_delay_base");
+        let lacks_delay = race.as_ref() == Some(&finding);
         // With a quorum device more time is needed (see the watchdogs), and two hosts do not fence each other.
-        let applies =
-            !has_quorum_device && (finding.problem.contains("stonith-watchdog-timeout") || lacks_delay);
+        let applies = !has_quorum_device && (watchdog.as_ref() == Some(&finding) || lacks_delay);
         let is_told = lines.0.iter().any(|line| line.what == finding.problem);
         if is_told || !devices.iter().any(about) && !applies {
             continue;

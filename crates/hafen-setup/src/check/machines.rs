@@ -21,6 +21,9 @@ pub(super) fn judge(situation: &Situation, lines: &mut Lines) {
     migrating.retain(|machine| machine.allow_migrate);
     if let Some(cib) = &situation.cib {
         agents(survey, cib, &migrating, lines);
+        hafen_operations::pitfalls(cib)
+            .into_iter()
+            .for_each(|(what, fix)| lines.warning(Topic::Machines, what, fix));
     }
     definitions(survey, lines);
     xendomains(survey, lines);
@@ -156,6 +159,10 @@ fn leases(survey: &Survey, lines: &mut Lines) {
     let mut by_folder: BTreeMap<Option<&str>, Vec<String>> = BTreeMap::new();
     for (name, facts) in survey.libvirts() {
         by_folder.entry(facts.leases.as_deref()).or_default().push(name.clone());
+        if facts.leases.is_some() && !facts.without_lease.is_empty() {
+            let what = format!("on {name}, virtlockd holds no lease of {}", names(&facts.without_lease));
+            lines.warning(Topic::Machines, what, "A guest gets its lease at its next start or migration");
+        }
     }
     if by_folder.len() > 1 {
         let each = by_folder

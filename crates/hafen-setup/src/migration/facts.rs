@@ -60,6 +60,8 @@ pub struct LibvirtFacts {
     pub has_lockd: bool,
     /// The folder for leases, if they are on.
     pub leases: Option<String>,
+    /// The guests that are older than virtlockd, which forgets its leases when it is killed.
+    pub without_lease: Vec<String>,
 }
 
 pub(super) fn gather(host: &Host, guests: &[Guest], targets: &[String]) -> Result<VmFacts, SetupError> {
@@ -134,6 +136,7 @@ fn libvirt(host: &Host, targets: &[String]) -> Result<LibvirtFacts, SetupError> 
         lock_manager: settings.qemu.get("lock_manager").map(str::to_owned),
         has_lockd: has_lockd(paths),
         leases: settings.leases(),
+        without_lease: older_than_virtlockd(paths),
     })
 }
 
@@ -145,6 +148,27 @@ fn host_uuid(paths: &Paths, settings: &Settings) -> Option<String> {
     let set = settings.daemon.get("host_uuid").map(str::to_owned);
     let uuid = set.or_else(|| fs::read_to_string(paths.at(source)).ok())?;
     Some(uuid.trim().replace('-', "").to_lowercase())
+}
+
+fn older_than_virtlockd(paths: &Paths) -> Vec<String> {
+    /// The first guest starts virtlockd through its socket, up to so many hundredths of a second after itself.
+    const START_TICKS: u64 = 200;
+    let started = |pid: u32| Some(hafen_sys::process_status(pid).ok()?.start_time_ticks);
+    let lockd = crate::surroundings::processes_named(paths, "virtlockd")
+        .into_iter()
+        .find_map(started)
+        .unwrap_or(u64::MAX);
+    let files =
+        fs::read_dir(paths.at("/run/libvirt/qemu")).into_iter().flatten().flatten().map(|entry| entry.path());
+    let older = files
+        .filter(|file| {
+            file.extension().is_some_and(|end| end == "pid") && file.with_extension("xml").exists()
+        })
+        .filter_map(|file| {
+            let since = started(fs::read_to_string(&file).ok()?.trim().parse().ok()?)?;
+            (since + START_TICKS < lockd).then(|| Some(file.file_stem()?.to_str()?.to_owned()))?
+        });
+    older.collect::<std::collections::BTreeSet<_>>().into_iter().collect()
 }
 
 fn has_lockd(paths: &Paths) -> bool {

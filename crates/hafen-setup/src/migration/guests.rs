@@ -48,7 +48,7 @@ pub(super) fn of(cib: &Cib) -> Vec<Guest> {
 impl Guest {
     fn text(&self, paths: &Paths) -> Option<String> {
         if let Some(packed) = &self.stored {
-            return hafen_vm::Guest::unpack(packed).ok().map(|guest| guest.text);
+            return hafen_domain::Guest::unpack(packed).ok().map(|guest| guest.text);
         }
         let bytes = hafen_cib::text::plain(disk::read(&paths.at(&self.file)).ok()?).ok()?;
         Some(String::from_utf8_lossy(&bytes).into_owned())

@@ -122,6 +122,31 @@ fn check_free(cib: &Cib, name: &str, is_configured: bool) -> Result<(), SetupErr
     Err(SetupError::input(format!("{name} cannot join: {what}"), "Choose another one with --name"))
 }
 
+/// Refuses a new host that would start again what runs on remote nodes or in bundles.
+///
+/// # Errors
+/// When it runs an older release, and the cluster has any.
+pub fn must_manage_nodes(joiner: &Joiner, cib: &hafen_cib::Cib) -> Result<(), SetupError> {
+    let is_node = |one: &hafen_cib::Element<'_>| {
+        one.name() == "bundle"
+            || one.name() == "primitive"
+                && (one.attribute("provider"), one.attribute("type")) == (Some("pacemaker"), Some("remote"))
+            || one.attribute("name") == Some("remote-node")
+    };
+    if joiner.manages_guest_nodes
+        || !cib.configuration().into_iter().flat_map(hafen_cib::Element::descendants).any(|one| is_node(&one))
+    {
+        return Ok(());
+    }
+    Err(SetupError::state(
+        format!(
+            "{} runs an older release, which may start again what runs on remote nodes and in bundles",
+            joiner.name
+        ),
+        "Update hafen on it. Then run this command again",
+    ))
+}
+
 /// A host of an older release would start again what runs on the node.
 fn all_hosts_serve(host: &Host) -> Result<(), SetupError> {
     let others = host.others(&host.corosync_conf()?);
@@ -232,5 +257,25 @@ pub fn remove(host: &Host, name: &str) -> Result<bool, SetupError> {
     match client.done(Request::Cleanup { resource: name.to_owned(), host: None, failures: None }) {
         Err(error) if error.kind() != "not-found" => Err(of_daemon(error)),
         _ => Ok(true),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_older_release_does_not_join_a_cluster_with_remote_nodes_or_bundles() {
+        let older = r#"{"secret":"","name":"host3","certificate_request":"","addresses":[],"chosen":{},"version":"0.1.0"}"#;
+        let older: Joiner = serde_json::from_str(older).expect("a request");
+        let remote = r#"<primitive id="far" class="ocf" provider="pacemaker" type="remote"/>"#;
+        for (resources, may_join) in [("", true), (remote, false), (r#"<bundle id="box"/>"#, false)] {
+            let cib = hafen_cib::Cib::parse(&format!(
+                "<cib><configuration><resources>{resources}</resources></configuration></cib>"
+            ))
+            .expect("a CIB");
+            assert_eq!(must_manage_nodes(&older, &cib).is_ok(), may_join, "{resources}");
+            assert!(must_manage_nodes(&Joiner { manages_guest_nodes: true, ..older.clone() }, &cib).is_ok());
+        }
     }
 }

@@ -16,7 +16,7 @@ use hafen_protocol::message::Execute;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use admit::{admit, all_trust, names};
-pub use admit::{remove, token};
+pub use admit::{must_manage_nodes, remove, token};
 pub use join::{Joined, join, leave};
 pub use line::Line;
 pub use port::{Caller, RemotePort};

@@ -93,7 +93,8 @@ pub struct Apply<'a> {
 impl Apply<'_> {
     /// Asks all hosts, and compares.
     pub fn plan(&self) -> Result<Plan, SetupError> {
-        let hosts = Survey::take(self.host, Some(self.site))?.complete()?;
+        let mut hosts = Survey::take(self.host, Some(self.site))?.complete()?;
+        hosts.iter_mut().for_each(|facts| facts.level = facts.level.min(hafen_site::facts::LEVEL));
         Ok(hafen_site::plan(self.site, &hosts, &cluster(self.host)?.cib(false).map_err(refused)?, self.erase))
     }
 
@@ -196,6 +197,7 @@ impl Apply<'_> {
             site: self.site.text.clone(),
             stage,
             secrets: plan.secrets.clone(),
+            level: hafen_site::facts::LEVEL,
             digest: work.digest(),
         };
         let here = |error: SetupError| {

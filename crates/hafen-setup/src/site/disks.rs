@@ -38,6 +38,19 @@ pub(super) fn await_udev() {
     let _ = services::output(Path::new("udevadm"), &["settle"], UDEV_TIMEOUT);
 }
 
+/// A name of a device that no reboot gives to another one.
+pub(super) fn stable_name(path: &str) -> Option<String> {
+    if Path::new(path).parent() != Some(Path::new("/dev")) {
+        return Some(path.to_owned());
+    }
+    let device = fs::canonicalize(path).ok()?;
+    let links = ["/dev/disk/by-id", "/dev/disk/by-path"].into_iter().flat_map(entries);
+    // A guest's volume group gives the disk a name, too.
+    let mut own = links.filter(|link| !name_of(link).starts_with("lvm-pv-uuid-"));
+    own.find(|link| fs::canonicalize(link).is_ok_and(|to| to == device))
+        .map(|link| link.display().to_string())
+}
+
 /// By WWID.
 pub(super) fn all() -> BTreeMap<String, Disk> {
     let (mut all, mut status) = (BTreeMap::<String, Disk>::new(), None);

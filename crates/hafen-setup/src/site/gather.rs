@@ -8,7 +8,7 @@ use std::thread;
 use std::time::Duration;
 
 use hafen_site::facts::{self, Facts, Files, Manager, PACKAGES, UNITS};
-use hafen_site::{MULTIPATH_CONF, MULTIPATH_FILE, Portal, Site, ifupdown, networkd, pools};
+use hafen_site::{MULTIPATH_CONF, MULTIPATH_FILE, Portal, Site, ifupdown, lvm, networkd};
 
 use super::{disks, drbd};
 use crate::services::in_time;
@@ -78,6 +78,7 @@ pub fn glance(host: &str) -> Result<Facts, SetupError> {
 pub(super) fn all(host: &Host, site: Option<&Site>) -> Result<Facts, SetupError> {
     let mut facts = glance(&host.name)?;
     let conf = host.corosync_conf()?;
+    facts.level = facts::LEVEL;
     facts.cluster_name = conf.cluster_name().unwrap_or_default().to_owned();
     if let Some(node) = conf.node(&host.name) {
         facts.cluster = host.targets(&node)?.iter().map(|target| target.address.ip()).collect();
@@ -89,7 +90,7 @@ pub(super) fn all(host: &Host, site: Option<&Site>) -> Result<Facts, SetupError>
         .collect();
     units(host, &mut facts);
     network_files(&mut facts)?;
-    for path in [MULTIPATH_CONF, MULTIPATH_FILE, pools::LVM_CONF] {
+    for path in [MULTIPATH_CONF, MULTIPATH_FILE, lvm::CONF] {
         read_into(&mut facts.files, Path::new(path))?;
     }
     (facts.lockspaces, facts.mounts) = (lockspaces(), mounts());
@@ -145,6 +146,7 @@ fn for_san(site: &Site, facts: &mut Facts) -> Result<(), SetupError> {
     facts.drbd_version = drbd::version();
     for (name, _, served) in site.served() {
         read_into(&mut facts.files, hafen_site::drbd::path(name).as_ref())?;
+        facts.stable_names.extend(served.disks.get(&facts.host).and_then(|path| disks::stable_name(path)));
         match facts.replicas.get_mut(name).filter(|one| one.disk != "Diskless") {
             Some(one) => one.is_new = one.disk == "Inconsistent" && drbd::is_new(name),
             None => facts.backing.extend(
@@ -181,10 +183,15 @@ fn units(host: &Host, facts: &mut Facts) {
         return;
     }
     let units = [&UNITS[..], &["NetworkManager"]].concat();
-    let shown = output(&format!("systemctl show -p UnitFileState,ActiveState {}", units.join(" ")))
+    let shown = output(&format!("systemctl show -p UnitFileState,ActiveState,LoadState {}", units.join(" ")))
         .unwrap_or_default();
     for (unit, states) in units.into_iter().zip(shown.split("\n\n")) {
         facts.enabled.extend(states.contains("UnitFileState=enabled").then(|| unit.to_owned()));
+        let is_masked = || {
+            fs::read_link(format!("/etc/systemd/system/{unit}.service"))
+                .is_ok_and(|to| to == Path::new("/dev/null"))
+        };
+        facts.unmasked.extend((states.contains("LoadState=loaded") && !is_masked()).then(|| unit.to_owned()));
         facts.active.extend(states.contains("ActiveState=active").then(|| unit.to_owned()));
     }
     // Until its next reload, systemd shows a unit as enabled that has been disabled. `is-enabled` reads the disk.

@@ -52,6 +52,8 @@ pub enum Question {
     Share(String, Vec<String>),
     /// Deactivate the volumes of a resource, unless they are open.
     Release(String),
+    /// The same, and also these disks, even if they were activated by hand.
+    Unlock(String, Vec<String>),
     /// Do something to your copy of a DRBD resource.
     Replica(String, drbd::Act),
 }
@@ -64,6 +66,9 @@ pub struct Order {
     secrets: Secrets,
     /// Of the work that was shown.
     digest: String,
+    /// The level of the host that has planned it.
+    #[serde(default)]
+    level: u32,
 }
 
 impl std::fmt::Debug for Order {
@@ -116,6 +121,7 @@ pub(crate) fn answer(host: &Host, question: Question) -> Result<Answer, SetupErr
             volumes::activate(&resource, &all, volumes::Lock::Shared).map(|()| Answer::Done)
         }
         Question::Replica(name, act) => drbd::answer(host, &name, &act).map(|()| Answer::Done),
+        Question::Unlock(resource, disks) => volumes::unlock_here(&resource, &disks).map(|()| Answer::Done),
         Question::Release(resource) => volumes::release(&resource, &[]).map(|()| Answer::Done),
     }
 }
@@ -123,8 +129,9 @@ pub(crate) fn answer(host: &Host, question: Question) -> Result<Answer, SetupErr
 fn carry_out(host: &Host, order: &Order) -> Result<(), SetupError> {
     let _lock = host.lock()?;
     let site = understood(&order.site)?;
-    let works =
-        hafen_site::work(&site, &gather::all(host, Some(&site))?, &order.secrets, &mut Findings::default());
+    let mut facts = gather::all(host, Some(&site))?;
+    facts.level = facts.level.min(order.level);
+    let works = hafen_site::work(&site, &facts, &order.secrets, &mut Findings::default());
     let work =
         works.into_iter().nth(order.stage as usize).filter(|work| work.digest() == order.digest).ok_or_else(
             || SetupError::conflict("it has changed since the plan was made", "Run `hafen site apply` again"),

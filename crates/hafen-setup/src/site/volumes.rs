@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use super::drbd::pool::{Pool, Volume};
-use super::gather::text;
-use super::{Question, ask};
+use super::drbd::pool::{Pool, Volume, WRITE_TIMEOUT};
+use super::gather::{entries, text};
+use super::{Question, ask, ask_all};
 use crate::{Host, Paths, SetupError, disk, services};
 
 /// Has a file for each volume group whose pool is started on this host.
@@ -55,6 +55,12 @@ pub fn lvm(words: &[&str]) -> Result<String, SetupError> {
     services::output(Path::new("lvm"), words, TIMEOUT)
 }
 
+/// Fills an active volume with zeros from this byte on, so that its guest cannot read what an earlier one has left there.
+pub fn zero(volume: &str, from: u64) -> Result<(), SetupError> {
+    let words = ["--zeroout", "--force", "--offset", &from.to_string(), &format!("/dev/{volume}")];
+    services::output(Path::new("blkdiscard"), &words, WRITE_TIMEOUT).map(drop)
+}
+
 /// Activates volumes with a lock, or deactivates them.
 pub fn change(lock: Option<Lock>, volumes: &[String]) -> Result<(), SetupError> {
     for volume in volumes.iter().filter_map(|volume| Volume::of(volume)) {
@@ -94,6 +100,43 @@ pub fn release(resource: &str, volumes: &[String]) -> Result<(), SetupError> {
     active.retain(|volume| Path::new("/dev").join(volume).exists());
     change(None, &active)?;
     disk::remove(&note(resource))
+}
+
+/// The programs that have a device open.
+fn users(device: &Path) -> Vec<String> {
+    let (Ok(device), Ok(processes)) = (device.canonicalize(), hafen_sys::process_ids()) else {
+        return Vec::new();
+    };
+    let has_it = |pid: &u32| {
+        entries(format!("/proc/{pid}/fd")).iter().any(|link| link.read_link().is_ok_and(|to| to == device))
+    };
+    processes
+        .into_iter()
+        .filter(has_it)
+        .map(|pid| format!("{} (process {pid})", text(format!("/proc/{pid}/comm"))))
+        .collect()
+}
+
+pub(super) fn unlock_here(resource: &str, disks: &[String]) -> Result<(), SetupError> {
+    let volumes: Vec<String> = disks.iter().filter_map(|disk| named(disk)).collect();
+    release(resource, &volumes).map_err(|error| {
+        match disks.iter().map(|disk| (disk, users(disk.as_ref()))).find(|(_, users)| !users.is_empty()) {
+            Some((disk, users)) => {
+                SetupError::state(format!("{disk} is open in {}", users.join(", ")), "End that")
+            }
+            None => error,
+        }
+    })
+}
+
+/// Has all hosts deactivate the disks of a VM that is off. Returns the hosts that could not, each with the reason.
+pub fn unlock(
+    host: &Host,
+    resource: &str,
+    disks: &[String],
+) -> Result<Vec<(String, SetupError)>, SetupError> {
+    let answers = ask_all(host, &Question::Unlock(resource.to_owned(), disks.to_vec()))?;
+    Ok(answers.into_iter().filter_map(|(name, answer)| Some((name, answer.err()?))).collect())
 }
 
 /// Makes this the only host with these volumes. Other hosts give up what a migration has left active and unused there.

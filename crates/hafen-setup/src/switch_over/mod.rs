@@ -33,7 +33,7 @@ pub const MAINTENANCE: &str = "maintenance-mode";
 /// Pacemaker's configuration as it was when the switch-over began. Only hosts that were switched over have it.
 pub(crate) const SAVED_CIB: &str = "/etc/hafen/pacemaker-cib.xml";
 /// There until maintenance mode has ended for the first time.
-pub(crate) const UNFINISHED: &str = "/etc/hafen/switch-over-unfinished";
+pub const UNFINISHED: &str = "/etc/hafen/switch-over-unfinished";
 /// How long a daemon may take to answer.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -195,6 +195,14 @@ pub fn must_have_begun(host: &Host) -> Result<(), SetupError> {
         format!("{} was not switched over from Pacemaker", host.name),
         "See 'hafen switch-over --help'",
     ))
+}
+
+/// Pacemaker's configuration as Hafen has taken it over.
+///
+/// # Errors
+/// On a host that was not switched over.
+pub fn first_configuration(host: &Host) -> Result<Cib, SetupError> {
+    Ok(taken_over(&parse(&saved_cib(host)?)?))
 }
 
 /// What a host that joins is given.

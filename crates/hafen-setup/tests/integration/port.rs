@@ -85,6 +85,7 @@ impl Drop for Stage {
 
 fn joiner() -> JoinRequest {
     JoinRequest::Join(Box::new(Joiner {
+        manages_guest_nodes: true,
         secret: "s".into(),
         name: "host3".into(),
         certificate_request: String::new(),

@@ -89,6 +89,10 @@ impl Change<'_> {
                 needs_package(facts, package, line, findings);
             }
         }
+        if facts.cluster.len() == 1 && site.migration_addresses.get(host) == facts.cluster.first() {
+            let what = "the network for migrations is the cluster's only link, which a drain can starve";
+            findings.warning(0, host, what, "Choose another network for migrations");
+        }
         self.keeps_the_cluster(work, findings);
         self.addresses(findings);
     }

@@ -5,7 +5,8 @@ use std::path::Path;
 
 use hafen_cib::Cib;
 use hafen_cib::views::{Resource, ResourceKind};
-use hafen_vm::{Guest, virtual_machines};
+use hafen_domain::Guest;
+use hafen_vm::virtual_machines;
 
 use crate::finding::listed;
 use crate::san::{self, GROUP, INITIATOR};

@@ -8,7 +8,8 @@ use crate::interfaces::{BOND_MODES, bond_mode, bottom_up, complete};
 use crate::table::{Lines, Section, instead, is_word};
 use crate::{Cidr, Findings, Interface, Interfaces, Kind, Site};
 
-const COMMON: [&str; 7] = ["address", "gateway", "mtu", "hosts", "ifupdown", "network", "netdev"];
+const COMMON: [&str; 8] =
+    ["address", "gateway", "mtu", "migration", "hosts", "ifupdown", "network", "netdev"];
 /// The kernel's limit.
 const NAME_LETTERS_MAXIMUM: usize = 15;
 
@@ -28,9 +29,28 @@ pub(super) fn read(
             for name in only.iter().filter(|name| !names.contains(&name.as_str())) {
                 section.wrong("hosts", format!("[hosts] has no '{name}'"), instead(name, &names));
             }
-            if (!section.table.contains_key("hosts") || only.contains(host))
-                && all.insert(named.name.clone(), interface(&mut section, named, *number)).is_some()
-            {
+            if section.table.contains_key("hosts") && !only.contains(host) {
+                continue;
+            }
+            let one = interface(&mut section, named, *number);
+            if section.flag("migration") {
+                match one
+                    .addresses
+                    .first()
+                    .map(|cidr| site.migration_addresses.insert(host.clone(), cidr.address))
+                {
+                    None => section.wrong(
+                        "migration",
+                        "migrations need a fixed address",
+                        "Add a line such as address = \"10.0.5.{n}/24\"",
+                    ),
+                    Some(Some(_)) => {
+                        section.wrong("migration", "two interfaces are for migrations", "Keep one")
+                    }
+                    Some(None) => {}
+                }
+            }
+            if all.insert(named.name.clone(), one).is_some() {
                 section.wrong("", format!("two interfaces are named {}", named.name), "Rename one of them");
             }
         }
@@ -38,6 +58,18 @@ pub(super) fn read(
         complete(&mut all);
         site.hosts.insert(host.clone(), all);
         judge(site, host, &given, findings);
+    }
+    let lacks_network =
+        |host: &&String| !site.migration_addresses.contains_key(*host) && !site.san_hosts.contains(*host);
+    for host in numbers.keys().filter(lacks_network).filter(|_| !site.migration_addresses.is_empty()) {
+        let line =
+            site.lines.iter().find(|(key, _)| key.ends_with(".migration")).map_or(0, |(_, line)| *line);
+        findings.error(
+            line,
+            host,
+            "no interface is for migrations",
+            "Give each host of VMs one with migration = true",
+        );
     }
     let mut owners: BTreeMap<IpAddr, (&String, &String)> = BTreeMap::new();
     for (host, name, one) in

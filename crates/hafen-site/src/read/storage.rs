@@ -93,7 +93,7 @@ fn iscsi(section: &mut Section<'_>) -> Iscsi {
             "Put it in a file, and name that in 'password_file'",
         );
     } else {
-        section.only(&["portals", "target", "user", "password_file"]);
+        section.only(&["portals", "target", "user", "password_file", "chap"]);
     }
     let mut portals = Vec::new();
     for text in section.words("portals") {
@@ -117,7 +117,11 @@ fn iscsi(section: &mut Section<'_>) -> Iscsi {
         section.needs("user", "\"hafen\"");
         section.needs("password_file", "\"/etc/hafen/chap\"");
     }
-    Iscsi { portals, target: section.word("target", "-_.:"), chap: user.zip(file) }
+    let is_open = section.table.contains_key("chap") && !section.flag("chap");
+    if is_open && user.is_some() {
+        section.wrong("chap", "chap = false contradicts 'user'", "Remove one of them");
+    }
+    Iscsi { portals, target: section.word("target", "-_.:"), chap: user.zip(file), is_open }
 }
 
 pub(super) fn path(section: &mut Section<'_>, key: &str, signs: &str) -> Option<String> {

@@ -70,6 +70,7 @@ fn hosts(manager: Manager, files: &[(&str, &str)]) -> Vec<Facts> {
             host: format!("host{number}"),
             cluster: vec![[10, 0, 0, 10 + number].into()],
             manager,
+            level: hafen_site::facts::LEVEL,
             files: files
                 .iter()
                 .map(|(path, text)| ((*path).to_owned(), text.replace("NUMBER", &format!("1{number}"))))
@@ -93,6 +94,10 @@ fn plain_hosts() -> Vec<Facts> {
 
 fn plan(site: &Site, hosts: &[Facts]) -> Plan {
     hafen_site::plan(site, hosts, &cib(), &[])
+}
+
+fn warnings(plan: &Plan) -> String {
+    plan.findings.0.iter().filter(|one| !one.is_error).map(ToString::to_string).collect()
 }
 
 fn write(facts: &mut Facts, steps: &[Step]) {

@@ -215,3 +215,72 @@ fn links_of_the_cluster_that_one_failure_would_take_are_found() {
     assert_eq!(told[0], "host1: the cluster's links on br0 and dmz both use eth0, eth1");
     has(&told[1], "host2: the cluster's links on br0 and storage are on one switch");
 }
+
+/// All that the files of host1 say once a site is applied. A second plan must find nothing to do.
+#[track_caller]
+fn written(sections: &str, mut hosts: Vec<Facts>) -> String {
+    let site = site(sections);
+    apply(&plan(&site, &hosts), &mut hosts);
+    assert_eq!(plan(&site, &hosts).works, []);
+    hosts[0].files.values().map(String::as_str).collect()
+}
+
+#[test]
+fn the_default_mtu_is_written_where_a_larger_one_would_be_inherited() {
+    let vlans = "[vlan.eth1.20]\nmtu = 9000\n[vlan.eth1.30]\nmtu = 1500\n[vlan.eth2.30]\nmtu = 1500\n";
+    assert_eq!(written(vlans, plain_hosts()).matches("mtu 1500").count(), 1);
+    has(written(vlans, networkd_hosts()), "Name=eth1.30\n[Link]\nMTUBytes=1500");
+    has(
+        written("[card.eth1]\nmtu = 9000\n[bridge.dmz]\nports = \"eth1.30\"\nmtu = 1500\n", plain_hosts()),
+        "mtu 1500",
+    );
+}
+
+#[test]
+fn a_port_with_the_name_of_a_vlan_is_one() {
+    let bridge = "[bridge.dmz]\nports = \"eth1.30\"\n";
+    has(written(bridge, plain_hosts()), "iface eth1.30 inet manual");
+    has(written(bridge, networkd_hosts()), "[VLAN]\nId=30");
+}
+
+#[test]
+fn a_new_bridge_keeps_the_mac_address_of_its_port_and_dhcp_its_mtu() {
+    let text = written(
+        "[bridge.br0]\nports = \"eth0\"\naddress = \"10.0.0.{n}/24\"\n[card.eth1]\naddress = \"dhcp\"\nmtu = 9000\n",
+        plain_hosts(),
+    );
+    has(&text, "bridge_hw eth0");
+    has(&text, "post-up ip link set dev eth1 mtu 9000");
+}
+
+#[test]
+fn files_of_the_previous_release_learn_to_keep_addresses_without_a_restart() {
+    let (site, mut hosts) = (site(BOOK), networkd_hosts());
+    hosts.iter_mut().for_each(|facts| facts.level = 0);
+    apply(&plan(&site, &hosts), &mut hosts);
+    assert!(hosts[0].files.values().all(|text| !text.contains("KeepConfiguration")));
+    hosts[0].level = 1;
+    let [(_, _, work)] = &plan(&site, &hosts).works[..] else { panic!("one host has work") };
+    assert!(
+        work.restarts.is_empty()
+            && work.files().all(|file| file.diff().contains("+KeepConfiguration=static")),
+        "{work:?}"
+    );
+}
+
+#[test]
+fn one_interface_of_each_host_can_be_for_migrations() {
+    let card = "[card.eth1]\nmigration = true\naddress = \"10.0.5.{n}/24\"\n";
+    assert_eq!(site(card).migration_addresses["host2"].to_string(), "10.0.5.12");
+    for (text, words) in [
+        (card.replace("10.0.5.{n}/24", "dhcp"), "need a fixed address"),
+        (format!("{card}hosts = \"host1\"\n"), "host2: no interface is for migrations"),
+        (card.to_owned() + &card.replace("eth1", "eth2").replace(".5.", ".6."), "two interfaces"),
+    ] {
+        has(Site::read(format!("{HOSTS}{text}").as_bytes()).expect_err("wrong"), words);
+    }
+    has(
+        warnings(&plan(&site(&card.replace("eth1", "eth0").replace(".5.", ".0.")), &plain_hosts())),
+        "the cluster's only link",
+    );
+}

@@ -12,6 +12,7 @@ fn bonded() -> [Facts; 2] {
         Facts {
             files: files.map(|(path, text)| (path.to_owned(), text.to_owned())).collect(),
             links: links(addresses, &[routes.to_owned(), String::new()]),
+            level: 0,
             ..hosts(manager, &[]).remove(at)
         }
     };

@@ -92,12 +92,22 @@ fn the_resources_follow_the_site_file_and_keep_what_was_set_by_hand() {
     assert_eq!(hafen_cib::checks::errors(&cib), []);
     let group = cib.document().by_id("san").expect("there").node();
     cib.set_pair(group, "meta_attributes", "san-meta", "target-role", "Stopped");
+    let portal = cib.document().by_id("san-portal-1").expect("there").node();
+    cib.set_pair(portal, "instance_attributes", "by-hand", "nic", "eth3");
     let before = cib.clone();
     san::configure(&site, &mut cib).expect("as it was");
     assert!(cib == before);
     san::configure(&read(&SAN.replace("\"10.0.0.5\"", "\"10.0.0.5 10.0.0.6\"")).expect("sound"), &mut cib)
         .expect("changed");
-    has(shown(&cib), "group san san-target san-portal-1 san-portal-2");
+    for part in [
+        "group san san-target san-portal-1 san-portal-2",
+        "target-role=Stopped",
+        "nic=eth3",
+        "10.0.0.5:3260 10.0.0.6:3260",
+    ] {
+        has(shown(&cib), part);
+    }
+    assert_eq!(hafen_cib::checks::errors(&cib), []);
     san::configure(&site, &mut cib).expect("changed back");
     assert!(!shown(&cib).contains("san-portal-2"));
     san::configure(&super::site(""), &mut cib).expect("removed");
@@ -243,4 +253,55 @@ fn a_vm_migrates_away_from_a_failed_disk_and_never_to_one() {
             assert_eq!(replica.allows_migration(is_source), is_allowed, "{is_source} {replica:?}");
         }
     }
+}
+
+#[test]
+fn drbd_9_has_its_fencing_in_the_section_net() {
+    let [old, new] = [8, 9].map(|version| {
+        drbd::resource("r", 1, &drbd::Mirror::default(), &|_| String::new(), drbd::Guard::Hafen, version)
+    });
+    has(old, "disk {\n        fencing resource-and-stonith;");
+    has(&new, "protocol C;\n        fencing resource-and-stonith;\n    }");
+    assert_eq!(new.matches("fencing").count(), 1);
+}
+
+#[test]
+fn only_a_new_san_gets_a_password_and_keeps_it() {
+    let protected = |text: &str, stored: &Site| {
+        let mut site = read(text).expect("sound");
+        site.protect_san(stored, "made".to_owned()).then_some(site)
+    };
+    let first = protected(SAN, &Site::default()).expect("a new SAN");
+    let mut hosts = with_disks(&Content::Empty);
+    apply(&plan(&first, &hosts), &mut hosts);
+    assert_eq!(hosts[1].files[san::PASSWORD_FILE], "made\n");
+    let stored = read(&first.text).expect("sound");
+    let again = protected(SAN, &stored).expect("the user's file still lacks the lines");
+    hosts[1].passwords.insert(san::PASSWORD_FILE.into(), "older".into());
+    assert_eq!(
+        (&again.text, plan(&again, &hosts).secrets[san::PASSWORD_FILE].as_str()),
+        (&stored.text, "older")
+    );
+    assert!(protected(SAN, &read(SAN).expect("sound")).is_none(), "initiators use it as it is");
+    assert!(protected(&SAN.replace("[lun", "chap = false\n[lun"), &Site::default()).is_none());
+}
+
+#[test]
+fn lvm_is_kept_off_the_disks_of_guests() {
+    let (site, mut hosts) = (read(SAN).expect("sound"), with_disks(&Content::Empty));
+    hosts[0].stable_names.insert("/dev/disk/by-id/wwn-1".into());
+    hosts[0]
+        .files
+        .insert(hafen_site::lvm::CONF.into(), "devices {\n\t# global_filter = [ \"a|.*|\" ]\n}\n".into());
+    hosts[1]
+        .files
+        .insert(hafen_site::lvm::CONF.into(), "devices {\n\tglobal_filter = [ \"a|.*|\" ]\n}\n".into());
+    let first = plan(&site, &hosts);
+    has(warnings(&first), "host2: the global_filter");
+    apply(&first, &mut hosts);
+    has(
+        &hosts[0].files[hafen_site::lvm::CONF],
+        r#"global_filter = [ "r|^/dev/drbd1$|", "r|^/dev/disk/by-id/wwn-1$|" ]"#,
+    );
+    assert!(plan(&site, &hosts).works.iter().all(|(stage, ..)| *stage != Stage::Pools));
 }

@@ -32,7 +32,7 @@ fn new_hosts() -> Vec<Facts> {
     for facts in &mut hosts {
         facts.portals = portals().map(|portal| (portal, Ok(vec![TARGET.to_owned()]))).into();
         facts.initiator = Some(facts.host.clone());
-        facts.files.insert(pools::LVM_CONF.into(), "global {\n\t# use_lvmlockd = 0\n}\n".into());
+        facts.files.insert(hafen_site::lvm::CONF.into(), "global {\n\t# use_lvmlockd = 0\n}\n".into());
     }
     hosts
 }
@@ -134,7 +134,7 @@ fn a_pool_is_made_once_and_taken_over() {
         &hosts[1].files[MULTIPATH_FILE],
         "wwid \"3600a\"\n        alias \"vms\"\n        no_path_retry \"queue\"",
     );
-    assert_eq!(hosts[1].files[pools::LVM_CONF], "global {\n\tuse_lvmlockd = 1\n}\n");
+    assert_eq!(hosts[1].files[hafen_site::lvm::CONF], "global {\n\tuse_lvmlockd = 1\n}\n");
     let shown = hafen_crm::show(&first.cib, &hafen_crm::Filter::default());
     has(&shown, "Mandatory: dlm-clone lvmlockd-clone");
     has(&shown, "inf: pool-san-clone lvmlockd-clone");
@@ -171,4 +171,35 @@ fn a_pool_warns_before_it_is_full() {
     let pool = &site(SAN).pools["san"];
     let warns = |free_mib| Space { size_mib: 1000, free_mib }.warning("san", pool).is_some();
     assert!(!warns(101) && warns(100));
+}
+
+#[test]
+fn lock_services_are_masked_and_io_waits_for_multipathd() {
+    let mut hosts = logged_in(&Content::Empty);
+    hosts[1].unmasked = ["dlm", "lvmlockd", "drbd", "o2cb"].map(str::to_owned).into();
+    let first = plan(&site(SAN), &hosts);
+    let all: Vec<String> = first.works.iter().flat_map(|(.., work)| commands(&work.steps)).collect();
+    assert_eq!(
+        Vec::from_iter(all.iter().filter(|line| line.contains("mask"))),
+        ["systemctl mask --no-reload lvmlockd dlm"]
+    );
+    apply(&first, &mut hosts);
+    has(&hosts[0].files[MULTIPATH_FILE], "defaults {\n    queue_without_daemon \"yes\"");
+    has(plan(&site("[lun.vms]\nwwid = \"eui.0025\"\n"), &hosts).findings, "NVMe");
+}
+
+#[test]
+fn nfs_3_with_locks_is_warned_of() {
+    let site = site("[pool.images]\ntype = \"directory\"\npath = \"/srv/images\"\nnfs = \"nas:/export\"\n");
+    let warns =
+        ["rw,vers=3,local_lock=none", "rw,vers=3,nolock,local_lock=all", "rw,vers=4.2,local_lock=none"].map(
+            |options| {
+                let mut hosts = plain_hosts();
+                hosts[0]
+                    .mounts
+                    .insert("/srv/images".into(), ("nfs".into(), "nas:/export".into(), options.into()));
+                warnings(&plan(&site, &hosts)).contains("nolock")
+            },
+        );
+    assert_eq!(warns, [true, false, false]);
 }

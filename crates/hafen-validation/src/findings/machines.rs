@@ -3,17 +3,14 @@
 use std::collections::BTreeMap;
 
 use hafen_cib::{Cib, Element};
-use hafen_vm::{DEFINITION, Guest, virtual_machine, virtual_machines};
+use hafen_domain::Guest;
+use hafen_operations::pitfalls;
+use hafen_vm::{DEFINITION, virtual_machine, virtual_machines};
 
-/// What is wrong with a configuration's machines and sizes.
-fn faults(cib: &Cib) -> Vec<String> {
-    let mut all = Vec::new();
-    let mut owners = BTreeMap::new();
+/// The machines that have a second resource.
+fn duplicates(cib: &Cib) -> Vec<String> {
+    let (mut all, mut owners) = (Vec::new(), BTreeMap::new());
     for id in virtual_machines(cib).into_iter().map(|vm| vm.id) {
-        let mut holders = std::iter::successors(cib.document().by_id(&id), |one| one.parent());
-        if holders.any(|one| matches!(one.name(), "clone" | "master")) {
-            all.push(format!("{id}: in a clone, this machine runs on several hosts at once, which destroys a disk that they share"));
-        }
         let marks = ["name", "xmfile", "config"]
             .into_iter()
             .filter_map(|name| cib.resource(&id)?.instance_attribute(name));
@@ -22,6 +19,24 @@ fn faults(cib: &Cib) -> Vec<String> {
             all.push(format!(
                 "{id}: {other} has the same name or file, so this machine can run twice. To change its agent, use `hafen vm adopt`"
             ));
+        }
+    }
+    all
+}
+
+/// Those that a change adds.
+pub(crate) fn new_duplicates(before: &Cib, after: &Cib) -> Vec<String> {
+    let known = duplicates(before);
+    duplicates(after).into_iter().filter(|fault| !known.contains(fault)).collect()
+}
+
+/// What is wrong with a configuration's machines and sizes.
+fn faults(cib: &Cib) -> Vec<String> {
+    let mut all = pitfalls(cib).into_iter().map(|(what, fix)| format!("{what}. {fix}")).collect::<Vec<_>>();
+    for id in virtual_machines(cib).into_iter().map(|vm| vm.id) {
+        let mut holders = std::iter::successors(cib.document().by_id(&id), |one| one.parent());
+        if holders.any(|one| matches!(one.name(), "clone" | "master")) {
+            all.push(format!("{id}: in a clone, this machine runs on several hosts at once, which destroys a disk that they share"));
         }
         if Guest::stored(cib, &id).is_some_and(|guest| guest.is_err()) {
             all.push(format!("{id}: `definition` cannot be read. `hafen vm edit {id}` changes it"));
@@ -85,7 +100,7 @@ mod tests {
                     .expect("it fits");
                 cib
             });
-        harm(&before, &after).join("\n")
+        [harm(&before, &after), new_duplicates(&before, &after)].concat().join("\n")
     }
 
     #[test]
@@ -97,6 +112,8 @@ mod tests {
             (format!("{vm}\nprimitive old ocf:heartbeat:Xen params name=vm"), "can run twice"),
             (vm.replace(" meta definition=x", ""), "cannot start again"),
             (vm.replace("primitive vm", "primitive www"), "before it gets another name"),
+            (format!("{vm}\nprimitive daemon systemd:libvirtd"), "Leave it to systemd"),
+            (format!("{vm}\nproperty shutdown-lock=true"), "shut down instead of migrated"),
             (format!("{vm} utilization hv_memory=1G"), "must be a whole number"),
         ] {
             assert!(harm_of(&text).contains(said), "{text}: {}", harm_of(&text));

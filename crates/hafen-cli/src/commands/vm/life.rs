@@ -7,8 +7,8 @@ use std::process::Command;
 
 use anyhow::Context;
 use hafen_applets::guard::{self, asked, at_terminal};
+use hafen_domain::{Guest, Hypervisor, Recipe, Sizes};
 use hafen_operations::{Cluster, DiskWish, Failure, Import, NewGuest, Prepared, Storage};
-use hafen_vm::{Guest, Hypervisor, Recipe, Sizes};
 
 use super::cluster_of;
 use crate::arguments::{Connection, NewDisks, Previewed, VmCreate};
@@ -56,6 +56,17 @@ pub(super) fn change(
     carry_out(&mut cluster, change, how)
 }
 
+pub(super) fn resolve(vm: &str, keep: &str, how: &Previewed, connection: &Connection) -> anyhow::Result<()> {
+    let keep = if Path::new(keep).exists() { absolute(keep)? } else { keep.to_owned() };
+    let mut cluster = cluster_of(vm, connection, &format!("vm resolve {vm}"))?;
+    let change = cluster.prepare_resolve(vm, &keep, how.restrict)?;
+    carry_out(&mut cluster, change, how)?;
+    if !how.dry_run {
+        cluster.retry_start(vm)?;
+    }
+    Ok(())
+}
+
 /// Links are not followed: their names are what all hosts have in common.
 fn absolute(path: impl AsRef<Path>) -> anyhow::Result<String> {
     let path = std::path::absolute(path).map_err(|error| WrongInput(error.to_string()))?;
@@ -87,6 +98,7 @@ pub(super) fn create(options: VmCreate, connection: &Connection) -> anyhow::Resu
             initrd: path(&options.initrd)?,
             append: options.append,
             serial: path(&options.serial)?,
+            ..Recipe::default()
         },
     };
     let what = format!("vm create {}", wish.recipe.name);

@@ -9,8 +9,10 @@ use crate::stand::{Stand, until};
 impl Stand {
     /// The command fails with this status, says each of these, and leaves the configuration and the shared folder as they were.
     #[track_caller]
-    fn refuses(&self, host: &str, command: &str, status: u8, words: &[&str]) {
-        let state = || self.run(host, &format!("hafen config show; ls -A {}", self.shared()));
+    pub(super) fn refuses(&self, host: &str, command: &str, status: u8, words: &[&str]) {
+        let state = || {
+            self.run(host, &format!("hafen config show; ls -A {} | grep -v ^.hafen-; true", self.shared()))
+        };
         let (before, said) = (state(), self.said(host, command));
         assert!(said.ends_with(&format!("exit {status}")), "{command}: {said}");
         assert!(words.iter().all(|word| said.contains(word)), "{command} does not say {words:?}: {said}");
@@ -18,12 +20,12 @@ impl Stand {
     }
 
     #[track_caller]
-    fn says(&self, host: &str, command: &str, words: &str) {
+    pub(super) fn says(&self, host: &str, command: &str, words: &str) {
         let said = self.run(host, command);
         assert!(said.contains(words), "{command} does not say '{words}': {said}");
     }
 
-    fn shared(&self) -> String {
+    pub(super) fn shared(&self) -> String {
         self.lab.layout().shared().display().to_string()
     }
 
@@ -36,7 +38,7 @@ impl Stand {
         )
     }
 
-    fn host_of(&self, asked: &str, vm: &str) -> String {
+    pub(super) fn host_of(&self, asked: &str, vm: &str) -> String {
         self.run(asked, "hafen crm_resource --wait");
         self.status(asked)
             .resources
@@ -83,8 +85,10 @@ pub(crate) fn from_create_to_delete() -> Option<()> {
         first,
         &format!("truncate -s 1M {shared}/more.img && virsh attach-disk vm1 {shared}/more.img vdb"),
     );
-    until("the disk is reported", || stand.said(second, "hafen status").contains("hafen vm accept vm1"));
-    stand.says(second, "hafen vm accept vm1 && hafen vm show vm1 --history", "more.img");
+    until("the disk is stored", || stand.said(second, "hafen vm show vm1").contains("more.img"));
+    stand.run(first, "virsh attach-interface vm1 bridge br0 --model virtio --mac 52:54:00:00:77:77");
+    until("the card is reported", || stand.said(second, "hafen status").contains("hafen vm accept vm1"));
+    stand.says(second, "hafen vm accept vm1 && hafen vm show vm1 --history", "52:54:00:00:77:77");
     until("the report is gone", || !stand.said(second, "hafen status").contains("hafen vm accept vm1"));
     stand.run(second, "EDITOR='sed -i s/quiet/quiet\\ edited/' hafen vm edit vm1");
     stand.run(first, "hafen crm resource param vm1 set migration_downtime 2000 && hafen crm_resource --wait");

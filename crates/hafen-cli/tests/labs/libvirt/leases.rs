@@ -37,6 +37,11 @@ pub(crate) fn on_a_file() -> Option<()> {
         is_refused(&stand, from, &config);
         stand.run(from, &format!("umount {disk}"));
     }
+    assert!(!check(&stand).contains("holds no lease"));
+    stand.signal("host1", &["virtlockd"], hafen_sys::Signal::KILL);
+    crate::stand::until("the lost lease is told", || {
+        check(&stand).contains("on host1, virtlockd holds no lease of vm1")
+    });
     has(&stand.run("host1", "hafen vm setup --no-leases"), "host2: set up, no leases");
     stand.run("host1", "hafen vm migrate vm1 host2");
     stand.runs_on("host2", 1);

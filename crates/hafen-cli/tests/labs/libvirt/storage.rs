@@ -42,6 +42,7 @@ pub(crate) fn waits_for_space() -> Option<()> {
     let process = stand.processes("host1", &["guest=vm1,"]);
     let has_failures = |words: &str| stand.status("host2").failures.concat().contains(words);
     until("the status names the cause", || has_failures("storage is full"));
+    until("it is shown as paused", || stand.run("host2", "hafen vm list").contains("paused"));
     stand.run("host1", "rm /run/small/filler");
     let has_written = format!("cmp -n 512 -i 0:{} {DISK} {DISK}", 31 * 512);
     until("the write succeeds", || stand.said("host1", &has_written).ends_with("exit 0"));

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::{Act, LOOK_INTERVAL, awaited, order, outdated, peer, run, split_mark, state, states};
 use crate::site::cluster;
 use crate::site::gather::{entries, name_of, text};
-use crate::site::volumes::{Lock, POOLS_DIR, is_name, lvm};
+use crate::site::volumes::{Lock, POOLS_DIR, is_name, lvm, zero};
 use crate::{Host, Paths, SetupError, disk, services};
 
 /// Has a file for each volume in a live migration, which says `source` or `target`.
@@ -59,7 +59,8 @@ impl Pool {
 
     fn write(&self, volume: &Volume, minor: u16) -> Result<(), SetupError> {
         let disk = |_: &str| format!("/dev/{}", self.backing(volume));
-        let text = drbd::resource(&volume.resource(), minor, &self.mirror, &disk, Guard::Hafen);
+        let text =
+            drbd::resource(&volume.resource(), minor, &self.mirror, &disk, Guard::Hafen, super::version());
         disk::write_whole(drbd::path(&volume.resource()).as_ref(), text.as_bytes(), 0o644)
     }
 
@@ -298,11 +299,6 @@ impl Volume {
 fn bytes_of(volume: &str) -> Result<u64, SetupError> {
     let size = lvm(&["lvs", "--noheadings", "--nosuffix", "--units", "b", "-o", "lv_size", volume])?;
     size.trim().parse().map_err(|_| SetupError::state(format!("lvs printed '{}' as a size", size.trim()), ""))
-}
-
-fn zero(volume: &str, from: u64) -> Result<(), SetupError> {
-    let words = ["--zeroout", "--force", "--offset", &from.to_string(), &format!("/dev/{volume}")];
-    services::output(Path::new("blkdiscard"), &words, WRITE_TIMEOUT).map(drop)
 }
 
 /// This host's half of a change.

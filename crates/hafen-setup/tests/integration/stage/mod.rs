@@ -223,6 +223,7 @@ impl Stage {
 pub fn joiner(name: &str, token: &Token, key: &HostKey) -> Joiner {
     let own = InterfaceAddress { interface: "lo".into(), address: address(9).parse().unwrap(), prefix: 8 };
     Joiner {
+        manages_guest_nodes: true,
         secret: token.secret_hex(),
         name: name.to_owned(),
         certificate_request: key.request(name).unwrap(),

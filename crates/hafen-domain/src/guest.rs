@@ -4,23 +4,17 @@ use std::collections::BTreeSet;
 use std::io::Read;
 
 use hafen_cib::{Cib, NodeId};
+use hafen_vm::{
+    DEFINITION, DEFINITION_BYTES_MAXIMUM, DomainId, append_operations, append_set, format_mib, free_id, pack,
+    unpack,
+};
 use serde::{Deserialize, Serialize};
 
-use crate::sets::{append_operations, append_set, free_id};
-use crate::{Identities, Need, Role, domain, format_mib, pack, unpack, xl};
+use crate::{Disk, DiskLog, Identities, Need, Role, domain, xl};
 
-/// The meta attribute that holds the definition, as [`pack`] writes it.
-pub const DEFINITION: &str = "definition";
-/// Agents get it in one environment variable.
-pub const DEFINITION_BYTES_MAXIMUM: usize = 64 << 10;
-
-const OPERATIONS: [(&str, &str, &str); 5] = [
-    ("start", "0s", "180s"),
-    ("stop", "0s", "180s"),
-    ("monitor", "10s", "60s"),
-    ("migrate_to", "0s", "1200s"),
-    ("migrate_from", "0s", "120s"),
-];
+/// The least time for a migration of Xen, and the least speed that it allows for. Xen reports no progress.
+const XEN_MIGRATION_SECONDS: u64 = 1200;
+const XEN_MIGRATION_MIB_PER_SECOND: u64 = 20;
 
 /// What runs a guest.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,26 +67,6 @@ impl Sizes {
     }
 }
 
-/// A drive with a medium in it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Disk {
-    /// Its name in the guest.
-    pub target: String,
-    /// A path, libvirt's `POOL/VOLUME`, or `PROTOCOL:NAME`.
-    pub source: String,
-    /// [`Role::Disk`] if the guest writes it.
-    pub role: Role,
-    /// Several guests are meant to write it.
-    pub is_shareable: bool,
-}
-
-impl Disk {
-    /// Whether no other guest may have it.
-    pub fn is_exclusive(&self) -> bool {
-        self.role == Role::Disk && !self.is_shareable
-    }
-}
-
 /// A definition in the hypervisor's own language, and what the cluster reads from it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
@@ -115,6 +89,12 @@ pub struct Guest {
     pub macs: Vec<String>,
     /// What it needs of a host.
     pub needs: BTreeSet<Need>,
+    /// What else it takes from its host. The hosts are not asked about that.
+    pub unchecked: BTreeSet<String>,
+    /// What it occupies on its host, such as a port. Any two VMs can meet on a host, so no two may have the same.
+    pub claims: BTreeSet<String>,
+    /// The records about changes of its disks.
+    pub disk_log: DiskLog,
     /// Why it can never migrate live.
     pub immovable: Option<String>,
     /// Its other devices that can be plugged while it runs, in words.
@@ -132,6 +112,12 @@ impl TryFrom<String> for Guest {
 impl From<Guest> for String {
     fn from(guest: Guest) -> Self {
         guest.text
+    }
+}
+
+impl From<Guest> for DomainId {
+    fn from(guest: Guest) -> Self {
+        Self { name: guest.name, uuid: guest.uuid }
     }
 }
 
@@ -157,6 +143,11 @@ impl Guest {
         if text.len() > DEFINITION_BYTES_MAXIMUM {
             return Err(too_large());
         }
+        Self::of_running(text)
+    }
+
+    /// Reads the XML of a running domain. It is not stored, so it may be larger than a definition.
+    pub fn of_running(text: &str) -> Result<Self, String> {
         let text = text.replace("\r\n", "\n").replace('\r', "\n") + "\n";
         let mut guest = if text.starts_with('<') { domain::read(&text)? } else { xl::read(&text)? };
         if guest.name.trim() != guest.name
@@ -167,9 +158,13 @@ impl Guest {
                 guest.name
             ));
         }
-        let paths =
-            guest.disks.iter().filter(|disk| disk.source.starts_with('/') || !disk.source.contains(':'));
-        guest.needs.extend(paths.map(|disk| Need::Path(disk.role, disk.source.clone())));
+        for disk in guest.disks.clone() {
+            match disk.role {
+                _ if !disk.is_local() => guest.skip(format!("the disk {}", disk.source)),
+                Role::File => guest.need_path(Role::Base, &disk.source),
+                role => guest.need_path(role, &disk.source),
+            }
+        }
         guest.uuid = guest.uuid.map(|uuid| uuid.trim().replace('-', "").to_lowercase());
         Ok(Self { text, ..guest })
     }
@@ -209,8 +204,27 @@ impl Guest {
         for (kind, pairs) in [("instance_attributes", &parameters[..]), ("meta_attributes", meta)] {
             append_set(document, primitive, kind, &free_id(document, &format!("{id}-{kind}")), pairs);
         }
-        append_operations(document, primitive, &id, &OPERATIONS);
+        let migration = self.migration_timeout();
+        let operations = [
+            ("start", "0s", "180s"),
+            ("stop", "0s", "180s"),
+            ("monitor", "10s", "60s"),
+            ("migrate_to", "0s", migration.as_str()),
+            ("migrate_from", "0s", "120s"),
+        ];
+        append_operations(document, primitive, &id, &operations);
         primitive
+    }
+
+    /// The timeout for `migrate_to`. For QEMU it is only an upper bound: the agent ends a migration that makes no progress.
+    pub fn migration_timeout(&self) -> String {
+        match self.hypervisor {
+            Hypervisor::Kvm => "24h".to_owned(),
+            _ => format!(
+                "{}s",
+                XEN_MIGRATION_SECONDS.max(self.sizes.max_memory_mib / XEN_MIGRATION_MIB_PER_SECOND)
+            ),
+        }
     }
 
     /// The same with other sizes.
@@ -256,10 +270,14 @@ impl Guest {
         (!changes.is_empty()).then(|| changes.join(", "))
     }
 
-    /// What two different guests must not have in common. `real` resolves a path.
-    pub fn clash(&self, other: &Self, real: impl Fn(&str) -> String) -> Option<String> {
+    /// What two different guests must not have in common. `overlap` compares two sources that a host has under paths.
+    pub fn clash(&self, other: &Self, overlap: impl Fn(&str, &str) -> bool) -> Option<String> {
         let is_same = |own: &Disk, theirs: &Disk| {
-            (own.is_exclusive() || theirs.is_exclusive()) && real(&own.source) == real(&theirs.source)
+            (own.is_exclusive() || theirs.is_exclusive())
+                && match own.remote.as_ref().zip(theirs.remote.as_ref()) {
+                    Some((own, theirs)) => own.may_be(theirs),
+                    None => own.source == theirs.source || overlap(&own.source, &theirs.source),
+                }
         };
         let disk = self.disks.iter().find(|own| other.disks.iter().any(|theirs| is_same(own, theirs)));
         let mac = self.macs.iter().find(|mac| other.macs.contains(mac));
@@ -271,6 +289,7 @@ impl Guest {
                 .filter(|_| self.nvram == other.nvram)
                 .map(|path| format!("the UEFI variables {path}")),
             mac.map(|mac| format!("the MAC address {mac}")),
+            self.claims.intersection(&other.claims).next().cloned(),
         ];
         found.into_iter().flatten().next()
     }

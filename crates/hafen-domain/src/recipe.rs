@@ -1,9 +1,10 @@
 //! The definition of a new guest.
 
 use hafen_cib::xml::escaped_value as escaped;
+use hafen_vm::check_name;
 
 use crate::xl::{list, quoted};
-use crate::{Guest, Hypervisor, Sizes, check_name};
+use crate::{Guest, Hypervisor, Sizes};
 
 /// Disks are named by one letter, and one is kept for the CD.
 const DISKS_MAXIMUM: usize = 24;
@@ -53,6 +54,8 @@ pub struct Recipe {
     pub append: Option<String>,
     /// A file that logs the serial port.
     pub serial: Option<String>,
+    /// Whether blocks that the guest discards are given back to the storage.
+    pub discards: bool,
 }
 
 impl Recipe {
@@ -92,12 +95,14 @@ impl Recipe {
                 escaped(path)
             )
         };
-        let mut devices = String::new();
+        let (mut devices, discard) = (String::new(), if self.discards { r#" discard="unmap""# } else { "" });
         for (letter, (path, format)) in ('a'..).zip(disks) {
             devices += &drive(
                 path,
                 "disk",
-                &format!(r#"<driver type="{format}" cache="none"/><target dev="vd{letter}" bus="virtio"/>"#),
+                &format!(
+                    r#"<driver type="{format}" cache="none"{discard}/><target dev="vd{letter}" bus="virtio"/>"#
+                ),
             );
         }
         devices.extend(self.iso.as_ref().map(|iso| drive(iso, "cdrom", r#"<target dev="sda" bus="sata"/>"#)));
@@ -130,7 +135,7 @@ impl Recipe {
             <devices>{devices}<controller type="pci" model="pcie-root"/>{ports}<serial type="pty">{log}</serial>
             <channel type="unix"><target type="virtio" name="org.qemu.guest_agent.0"/></channel><input type="tablet" bus="usb"/>
             <graphics type="vnc"><listen type="socket"/></graphics><video><model type="vga"/></video><memballoon model="virtio"/>
-            </devices></domain>"#
+            <rng model="virtio"><backend model="random">/dev/urandom</backend></rng><panic model="isa"/></devices></domain>"#
         )
     }
 

@@ -1,0 +1,112 @@
+//! What the cluster knows of guests and of the hosts that they fit, after the import.
+
+use crate::stand::{Stand, until};
+
+impl Stand {
+    #[track_caller]
+    fn comes_to_say(&self, command: &str, words: &str, does: bool) {
+        until(&format!("`{command}` says '{words}': {does}"), || {
+            self.said("host1", command).contains(words) == does
+        });
+    }
+}
+
+pub(crate) fn a_pause_is_shown_and_stops_fit_a_battery() -> Option<()> {
+    let stand = Stand::cluster(2)?;
+    let [first, _] = stand.tiny("vm1", "--disk 1M");
+    stand.refuses(first, "hafen config undo", 65, &["would be shut down"]);
+    stand.run(first, "virsh suspend vm1");
+    stand.comes_to_say("hafen vm list", "paused", true);
+    stand.run(first, "virsh resume vm1");
+    stand.comes_to_say("hafen vm list", "paused", false);
+    // It ignores the power button, and its stop may take three minutes.
+    stand.says(first, "timeout 100 hafen shutdown --all --yes --keep-on --within 10s", "Each guest gets 5 s");
+    assert!(stand.processes(first, &["guest=vm1,"]).is_empty());
+    Some(())
+}
+
+pub(crate) fn a_stop_ends_with_the_boot_of_all_hosts() -> Option<()> {
+    let stand = Stand::cluster(2)?;
+    stand.tiny("vm1", "--disk 1M");
+    stand.run(
+        "host1",
+        "hafen crm resource param vm1 set shutdown_timeout 1 && hafen vm stop vm1 --until-boot",
+    );
+    stand.reboot(&["host2"]);
+    assert_eq!(stand.host_of("host1", "vm1"), "");
+    stand.reboot(&["host1", "host2"]);
+    until("it runs again", || !stand.host_of("host1", "vm1").is_empty());
+    Some(())
+}
+
+pub(crate) fn a_host_that_loses_a_bridge_is_banned_until_it_has_it() -> Option<()> {
+    let stand = Stand::cluster(2)?;
+    stand.hosts().for_each(|host| drop(stand.run(host, "ip link add br1 up type bridge")));
+    let [_, second] = stand.tiny("vm1", "--disk 1M --bridge br1");
+    stand.reboot(&[second]);
+    stand.comes_to_say("hafen config show", &format!("lacks-on-{second}"), true);
+    stand.run(second, "ip link add br1 up type bridge");
+    stand.comes_to_say("hafen config show", "lacks-on", false);
+    Some(())
+}
+
+pub(crate) fn no_guest_migrates_to_a_lesser_cpu() -> Option<()> {
+    let stand = Stand::cluster(2)?;
+    let config = stand.define(1, |xml| xml.replace("<os>", "<cpu mode='maximum'/><os>"));
+    stand.run(
+        "host2",
+        "sed 's/ sse2 / /' /proc/cpuinfo >/run/cpuinfo && mount --bind /run/cpuinfo /proc/cpuinfo",
+    );
+    stand.add(1, &config, "");
+    stand.runs_on("host1", 1);
+    until("the obstacle is known", || {
+        stand.status("host1").hosts[0].attributes.values().any(|value| value.contains("sse2"))
+    });
+    stand.says("host1", "hafen node standby host1 --yes", "sse2");
+    stand.runs_on("host2", 2);
+    stand.run("host1", "hafen node online host1 && hafen crm_resource --wait && hafen vm migrate vm1 host1");
+    stand.runs_on("host1", 2);
+    Some(())
+}
+
+pub(crate) fn a_migration_takes_several_streams_and_its_own_network() -> Option<()> {
+    let stand = Stand::with_guest("migration_streams=2")?;
+    let files = |n| {
+        format!(
+            "printf 'auto eth0 eth1\\niface eth0 inet static\\n address 10.77.0.{n}/24\\niface eth1 inet static\\n address 10.77.1.{n}/24\\n' >/etc/network/interfaces"
+        )
+    };
+    stand.hosts().zip(1..).for_each(|(host, n)| drop(stand.run(host, &files(n))));
+    let site =
+        r#"[hosts]\nhost1 = 1\nhost2 = 2\n[card.eth1]\naddress = "10.77.1.{n}/24"\nmigration = true\n"#;
+    stand.run("host1", &format!("printf '{site}' >/tmp/site.toml && hafen site apply --yes /tmp/site.toml"));
+    stand.run("host1", "hafen vm migrate vm1 host2");
+    stand.runs_on("host2", 1);
+    let [first, second] = ["eth0", "eth1"].map(|card| {
+        let line = stand.run("host2", &format!("sed -n 's/^ *{card}: *//p' /proc/net/dev"));
+        line.split(' ').next().and_then(|bytes| bytes.parse::<u64>().ok()).expect("a number")
+    });
+    assert!(second > 4 * first, "received on eth0: {first}, on eth1: {second}");
+    Some(())
+}
+
+pub(crate) fn a_drain_of_25_guests_over_a_slow_link_restarts_none() -> Option<()> {
+    let stand = Stand::cluster(2)?;
+    let define = "for n in $(seq 25); do echo \"<domain type='qemu'><name>vm$n</name><memory unit='MiB'>16</memory><os><type>hvm</type></os></domain>\" \
+                  >/tmp/vm.xml && virsh create /tmp/vm.xml || exit; done";
+    stand.run("host1", &format!("{define}; hafen vm import --all && hafen crm_resource --wait"));
+    stand.run("host1", "tc qdisc add dev eth0 root tbf rate 4mbit burst 32k latency 200ms");
+    // As on a host with 16 threads.
+    stand.run("host1", "hafen crm configure property node-action-limit=32 && hafen node standby host1 --yes");
+    let count = || stand.run("host2", "virsh list --name --state-running").lines().count();
+    for arrived in (5..=25).step_by(5) {
+        until("more guests arrive", || count() >= arrived);
+    }
+    stand.run("host2", "hafen crm_resource --wait");
+    let reasons = stand.run("host2", "for n in $(seq 25); do LC_ALL=C virsh -q domstate --reason vm$n; done");
+    assert!(!reasons.contains("booted"), "{reasons}");
+    assert_eq!(stand.run("host2", "grep -l -e -incoming /var/log/libvirt/qemu/vm*.log | wc -l"), "25");
+    assert_eq!(stand.run("host2", "cat /var/log/libvirt/qemu/vm*.log | grep -c 'starting up'"), "25");
+    assert_eq!(stand.status("host2").failures, Vec::<String>::new());
+    Some(())
+}

@@ -1,0 +1,61 @@
+//! What a cluster refuses, or has another host do, where an administrator would have to remember it.
+
+use super::*;
+
+#[test]
+fn changes_that_would_cost_a_host_or_a_vm_are_refused() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, bare(3));
+    set_up(&lab, 3);
+    settled(&lab, 3);
+    let run = |command: &str| does(&lab, "host1", command);
+    let refused = |command: &str, words: &str| {
+        let text = said(&lab, "host1", command);
+        assert!(text.contains(words) && !text.ends_with("exit 0"), "{command}: {text}");
+    };
+    run(&format!("hafen fence add fence_hafen_lab switch={}", lab.layout().power_socket().display()));
+
+    // Only host2 has this program.
+    run("hafen alert add command /run/page --no-test --name page");
+    does(&lab, "host2", r"printf '#!/bin/sh\n' >/run/page && chmod 755 /run/page");
+    refused("hafen alert test page --all-hosts", "host2 has sent a test message");
+    refused("hafen alert test page --all-hosts", "host3 cannot send");
+    run("hafen alert remove page");
+
+    run("hafen crm configure primitive a ocf:hafen:libvirt params name=web meta target-role=Stopped");
+    refused(
+        "hafen crm configure primitive b ocf:hafen:libvirt params name=web meta target-role=Stopped",
+        "can run twice",
+    );
+    run("hafen crm_resource --wait && hafen storage unlock a && hafen crm configure delete a");
+
+    run("hafen crm -F configure property maintenance-mode=true");
+    run("touch /etc/hafen/switch-over-unfinished");
+    does(&lab, "host3", "lab-service stop hafen");
+    refused("hafen crm_attribute -n maintenance-mode -D", "host3 does not run Hafen yet");
+    run("rm /etc/hafen/switch-over-unfinished");
+    does(&lab, "host3", "lab-service start hafen");
+    until("host3 is back", || run("hafen crm_mon -1").contains("host1 host2 host3"));
+    lab.power().off("host3").expect("off");
+    until("host3 is lost", || said(&lab, "host1", "hafen crm_mon -1").contains("UNCLEAN"));
+    refused("hafen crm configure property maintenance-mode=false", "would fence host3");
+
+    // The coordinator does not reach the receiver of the alert about that fencing.
+    let coordinator = lab
+        .client("host1", Duration::from_secs(60))
+        .expect("a daemon")
+        .status()
+        .expect("a status")
+        .coordinator;
+    let http = crate::alerts::receivers::Http::new();
+    http.serve(&lab, if coordinator.as_deref() == Some("host1") { "host2" } else { "host1" });
+    run(
+        "hafen alert add webhook http://127.0.0.1:8080/ --no-test && hafen crm -F configure property maintenance-mode=false",
+    );
+    until("the other host delivers", || {
+        http.accepted().iter().any(|(_, message)| message["sender"].as_str() == coordinator.as_deref())
+    });
+}

@@ -1,0 +1,22 @@
+//! The configuration is read-only while some hosts still run Pacemaker.
+
+use hafen_node::Node;
+use hafen_protocol::client::{Failure, Request};
+use hafen_setup::Paths;
+use hafen_setup::switch_over::{MAINTENANCE, UNFINISHED};
+
+/// Why a request is refused. Neither cluster manager sees the other's hosts, so each would start again what runs there.
+pub(crate) fn refusal(node: &Node, request: &Request) -> Option<Failure> {
+    if !matches!(request, Request::Change { .. }) || !node.replica().cib().property_boolean(MAINTENANCE) {
+        return None;
+    }
+    let view = node.membership().view.as_ref()?;
+    let other = view.hosts.iter().find(|host| !view.members.contains_key(host))?;
+    Paths::default().at(UNFINISHED).exists().then(|| {
+        let message = format!(
+            "the configuration is read-only during the switch-over: {} does not run Hafen yet",
+            node.replica().uname(*other)
+        );
+        Failure::invalid(message, "`hafen switch-over begin` prints the line to run there")
+    })
+}

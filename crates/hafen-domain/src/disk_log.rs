@@ -1,0 +1,155 @@
+//! What a definition records about changes of its disks, so that no VM starts from an outdated file.
+//!
+//! A block job ends by switching the domain to another file. The host can fail before the cluster has stored that. So the job is recorded
+//! when it begins, and a definition that still has the record does not start.
+
+use hafen_cib::xml::escaped_value;
+use hafen_cib::{Document, Element};
+
+use crate::Guest;
+use crate::disk::source_of;
+use crate::domain::{attribute, devices, metadata, parse, set_metadata};
+use crate::hardware::set_source;
+
+const NAMESPACE: &str = "urn:hafen:disks:1";
+/// Limit of the retired files that are remembered.
+const RETIRED_MAXIMUM: usize = 16;
+
+/// A copy or a commit that ends by switching a disk to another file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BlockJob {
+    /// The disk's name in the guest.
+    pub target: String,
+    /// Its source before the switch.
+    pub from: String,
+    /// Its source after the switch.
+    pub to: String,
+    /// libvirt's `<mirror>`, which describes `to`.
+    mirror: String,
+}
+
+/// The records in a definition's metadata.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DiskLog {
+    /// The block jobs that were not seen to end.
+    pub jobs: Vec<BlockJob>,
+    /// Files that a disk has left, each with the time of its last change in milliseconds since the Unix epoch.
+    retired: Vec<(String, u64)>,
+}
+
+impl DiskLog {
+    /// The jobs of a running domain.
+    pub(crate) fn jobs_of(domain: Element<'_>) -> Vec<BlockJob> {
+        let job = |disk: Element<'_>| {
+            let mut mirror = Document::parse(&disk.child("mirror")?.to_xml_compact()).ok()?;
+            mirror.remove_attribute(mirror.root().node(), "ready");
+            let (target, to) = (attribute(disk, "target", "dev")?.to_owned(), source_of(mirror.root())?);
+            Some(BlockJob { target, from: source_of(disk)?, to, mirror: mirror.root().to_xml_compact() })
+        };
+        devices(domain).filter_map(job).collect()
+    }
+
+    pub(crate) fn read(domain: Element<'_>) -> Self {
+        let entries = || metadata(domain, NAMESPACE).into_iter().flat_map(Element::children);
+        let text = |entry: Element<'_>, name| entry.attribute(name).map(str::to_owned);
+        let job = |one| {
+            Some(BlockJob {
+                target: text(one, "disk")?,
+                from: text(one, "from")?,
+                to: text(one, "to")?,
+                mirror: text(one, "mirror")?,
+            })
+        };
+        let retired = |one| Some((text(one, "file")?, text(one, "modified")?.parse().ok()?));
+        Self { jobs: entries().filter_map(job).collect(), retired: entries().filter_map(retired).collect() }
+    }
+
+    pub(crate) fn write(&self, document: &mut Document) {
+        let job = |job: &BlockJob| {
+            let [disk, from, to, mirror] =
+                [&job.target, &job.from, &job.to, &job.mirror].map(|text| escaped_value(text));
+            format!(r#"<hafen:job disk="{disk}" from="{from}" to="{to}" mirror="{mirror}"/>"#)
+        };
+        let retired = |(file, at_ms): &(String, u64)| {
+            format!(r#"<hafen:retired file="{}" modified="{at_ms}"/>"#, escaped_value(file))
+        };
+        let entries: String = self.jobs.iter().map(job).chain(self.retired.iter().map(retired)).collect();
+        let log =
+            Document::parse(&format!(r#"<hafen:disks xmlns:hafen="{NAMESPACE}">{entries}</hafen:disks>"#));
+        set_metadata(
+            document,
+            NAMESPACE,
+            log.as_ref().ok().filter(|_| !entries.is_empty()).map(Document::root),
+        );
+    }
+
+    /// Notes that a disk has switched from one file to another. `modified_ms` is the time of the old one's last change.
+    pub(crate) fn note_replacement(&mut self, old: &str, new: &str, modified_ms: Option<u64>) {
+        self.retired.retain(|(file, _)| file != old && file != new);
+        self.retired.extend(modified_ms.map(|at_ms| (old.to_owned(), at_ms)));
+        self.retired.drain(..self.retired.len().saturating_sub(RETIRED_MAXIMUM));
+    }
+
+    /// The files that hold nothing that the VM needs, each unless it was changed after the given time.
+    pub fn retired(&self) -> impl Iterator<Item = (&str, u64)> {
+        self.retired.iter().map(|(file, at_ms)| (file.as_str(), *at_ms))
+    }
+}
+
+impl Guest {
+    /// The block jobs of a running domain.
+    pub fn running_jobs(&self) -> Vec<BlockJob> {
+        parse(&self.text).map(|document| DiskLog::jobs_of(document.root())).unwrap_or_default()
+    }
+
+    /// This definition with one of a block job's two files as the disk, and without the job.
+    pub fn with_job_ended(
+        &self,
+        job: &BlockJob,
+        has_switched: bool,
+        modified_ms: Option<u64>,
+    ) -> Result<Self, String> {
+        let (kept, left) = if has_switched { (&job.to, &job.from) } else { (&job.from, &job.to) };
+        let mirror = parse(&job.mirror)?;
+        let source = Some(mirror.root()).filter(|_| has_switched);
+        self.with_disk_settled(&job.target, source, |log| {
+            log.jobs.retain(|other| other != job);
+            log.note_replacement(left, kept, modified_ms);
+        })
+    }
+
+    /// This definition with a qcow2 overlay in the place of a disk's file.
+    pub fn with_overlay(&self, target: &str, overlay: &str) -> Result<Self, String> {
+        let source = parse(&format!(
+            r#"<mirror type="file"><format type="qcow2"/><source file="{}"/></mirror>"#,
+            escaped_value(overlay)
+        ))?;
+        self.with_disk_settled(target, Some(source.root()), |log| {
+            log.retired.retain(|(file, _)| file != overlay)
+        })
+    }
+
+    /// This definition with the note that an overlay of a disk is not needed.
+    pub fn without_overlay(&self, target: &str, overlay: &str, modified_ms: u64) -> Result<Self, String> {
+        self.with_disk_settled(target, None, |log| log.note_replacement(overlay, "", Some(modified_ms)))
+    }
+
+    fn with_disk_settled(
+        &self,
+        target: &str,
+        mirror: Option<Element<'_>>,
+        change: impl FnOnce(&mut DiskLog),
+    ) -> Result<Self, String> {
+        let (mut document, mut log) = (parse(&self.text)?, self.disk_log.clone());
+        let disk = devices(document.root())
+            .find(|one| one.name() == "disk" && attribute(*one, "target", "dev") == Some(target));
+        if let Some((disk, mirror)) = disk.map(Element::node).zip(mirror) {
+            set_source(&mut document, disk, mirror, attribute(mirror, "format", "type"));
+            // The mirror of a commit lists no backing files, although its file may have some.
+            crate::domain::remove_child(&mut document, disk, "backingStore");
+        }
+        change(&mut log);
+        log.write(&mut document);
+        Self::parse(&document.to_xml())
+    }
+}

@@ -1,0 +1,206 @@
+//! libvirt's domain XML: reading and changing what the cluster cares about. All else stays as it is.
+
+use hafen_cib::{Document, Element, NodeId};
+
+use crate::disk::source_of;
+use crate::{Disk, DiskLog, Guest, Hypervisor, Identities, Sizes, requirements};
+
+pub(crate) fn parse(text: &str) -> Result<Document, String> {
+    Document::parse(text).map_err(|error| error.to_string())
+}
+
+pub(crate) fn text_of(parent: Element<'_>, name: &str) -> Option<String> {
+    Some(parent.child(name)?.text().trim().to_owned()).filter(|text| !text.is_empty())
+}
+
+pub(crate) fn attribute<'a>(parent: Element<'a>, child: &str, name: &str) -> Option<&'a str> {
+    parent.child(child)?.attribute(name).filter(|value| !value.is_empty())
+}
+
+pub(crate) fn devices(domain: Element<'_>) -> impl Iterator<Item = Element<'_>> {
+    domain.children_named("devices").flat_map(Element::children)
+}
+
+/// The element in a domain's metadata that declares this namespace.
+pub(crate) fn metadata<'a>(domain: Element<'a>, namespace: &str) -> Option<Element<'a>> {
+    let declares = |one: &Element<'_>| {
+        one.attributes().any(|(name, value)| name.starts_with("xmlns") && value == namespace)
+    };
+    domain.child("metadata")?.children().find(declares)
+}
+
+/// Replaces or removes that element.
+pub(crate) fn set_metadata(document: &mut Document, namespace: &str, element: Option<Element<'_>>) {
+    let root = document.root().node();
+    metadata(document.root(), namespace).map(Element::node).into_iter().for_each(|old| document.remove(old));
+    if let Some(element) = element {
+        let all = document
+            .root()
+            .child("metadata")
+            .map(Element::node)
+            .unwrap_or_else(|| document.append_element(root, "metadata"));
+        document.append_copy(all, element);
+    } else if document.root().child("metadata").is_some_and(|all| all.children().next().is_none()) {
+        remove_child(document, root, "metadata");
+    }
+}
+
+pub(crate) fn remove_child(document: &mut Document, parent: NodeId, name: &str) {
+    document
+        .element(parent)
+        .child(name)
+        .map(Element::node)
+        .into_iter()
+        .for_each(|child| document.remove(child));
+}
+
+/// An amount in the element's unit, as KiB.
+pub(crate) fn kib(element: Element<'_>, number: &str) -> Option<u64> {
+    let unit = element.attribute("unit").unwrap_or("k").to_ascii_lowercase();
+    let power = u32::try_from("bkmgt".find(unit.chars().next()?)?).ok()?;
+    let base: u64 = if unit.len() == 2 { 1000 } else { 1024 };
+    Some(number.trim().parse::<u64>().ok()?.checked_mul(base.pow(power))?.div_ceil(1024))
+}
+
+fn mib(element: Element<'_>, number: &str) -> Option<u64> {
+    Some(kib(element, number)?.div_ceil(1024))
+}
+
+fn sizes(domain: Element<'_>) -> Option<Sizes> {
+    let of = |name| domain.child(name).and_then(|element| mib(element, &element.text()));
+    let cells = domain.child("cpu").and_then(|cpu| cpu.child("numa")).into_iter().flat_map(Element::children);
+    let max_memory_mib = of("memory").or_else(|| {
+        cells.filter_map(|cell| mib(cell, cell.attribute("memory")?)).reduce(u64::saturating_add)
+    })?;
+    let cpus = attribute(domain, "vcpu", "current").map(str::to_owned).or_else(|| text_of(domain, "vcpu"));
+    let is_fixed =
+        devices(domain).any(|one| one.name() == "memballoon" && one.attribute("model") == Some("none"));
+    Some(Sizes {
+        memory_mib: of("currentMemory")
+            .filter(|mib| !is_fixed && (1..max_memory_mib).contains(mib))
+            .unwrap_or(max_memory_mib),
+        max_memory_mib,
+        cpus: cpus.map_or(Some(1), |cpus| cpus.parse().ok())?,
+    })
+}
+
+pub(crate) fn read(text: &str) -> Result<Guest, String> {
+    let document = parse(text)?;
+    let domain = document.root();
+    let kind = domain.attribute("type").unwrap_or_default();
+    let hypervisor = match (domain.name(), kind) {
+        ("domain", "kvm" | "qemu") => Hypervisor::Kvm,
+        ("domain", "xen") => Hypervisor::LibvirtXen,
+        ("domain", _) => return Err(format!("the domain's type is '{kind}', not kvm, qemu or xen")),
+        (other, _) => return Err(format!("it holds <{other}>, not <domain>")),
+    };
+    let mut guest = Guest {
+        hypervisor,
+        name: text_of(domain, "name").ok_or("the domain has no <name>")?,
+        uuid: text_of(domain, "uuid"),
+        sizes: sizes(domain).ok_or("<memory> or <vcpu> holds no whole number")?,
+        disks: devices(domain).filter(|one| one.name() == "disk").filter_map(Disk::read).collect(),
+        disk_log: DiskLog::read(domain),
+        ..Guest::default()
+    };
+    requirements::read(domain, &mut guest);
+    Ok(guest)
+}
+
+/// Sets the text of a child, which is added if need be.
+pub(crate) fn put(document: &mut Document, parent: NodeId, name: &str, text: &str) -> NodeId {
+    let known = document.element(parent).child(name).map(Element::node);
+    let node = known.unwrap_or_else(|| document.append_element(parent, name));
+    document.clear(node);
+    document.set_text(node, text);
+    node
+}
+
+pub(crate) fn resized(guest: &Guest, sizes: Sizes) -> Result<String, String> {
+    let mut document = parse(&guest.text)?;
+    let root = document.root().node();
+    for (name, mib) in [("memory", sizes.max_memory_mib), ("currentMemory", sizes.memory_mib)] {
+        let node = put(&mut document, root, name, &mib.to_string());
+        document.set_attribute(node, "unit", "MiB");
+    }
+    if sizes.cpus != guest.sizes.cpus {
+        let node = put(&mut document, root, "vcpu", &sizes.cpus.to_string());
+        document.remove_attribute(node, "current");
+    }
+    Ok(document.to_xml())
+}
+
+pub(crate) fn cloned(
+    guest: &Guest,
+    name: &str,
+    files: &[(String, String)],
+    identities: Identities,
+) -> Result<String, String> {
+    let old = parse(&guest.text)?;
+    let (mut new, root) = (old.clone(), old.root());
+    let copy_of = |path: &str| files.iter().find(|(old, _)| old == path).map(|(_, new)| new);
+    put(&mut new, root.node(), "name", name);
+    put(&mut new, root.node(), "uuid", &identities.uuid());
+    DiskLog::default().write(&mut new);
+    if let Some((os, path)) = root.child("os").zip(guest.nvram.as_deref().and_then(copy_of)) {
+        let nvram = put(&mut new, os.node(), "nvram", path);
+        new.remove_attribute(nvram, "type");
+    }
+    for (number, element) in (0..).zip(root.descendants()) {
+        let (node, Some(parent)) = (element.node(), element.parent()) else { continue };
+        match (parent.name(), element.name()) {
+            ("interface", "mac") => new.set_attribute(node, "address", &identities.mac(number)),
+            ("system", "entry") if element.attribute("name") == Some("uuid") => new.remove(node),
+            ("domain", "genid") => new.clear(node),
+            // Two guests cannot have one of these. libvirt chooses new ones.
+            ("interface", "target")
+            | ("virtualport", "parameters")
+            | ("backend", "source")
+            | ("serial" | "console", "log") => new.remove(node),
+            ("vsock", "cid") => new.set_attribute(node, "auto", "yes"),
+            ("channel", "source") if parent.attribute("type") == Some("unix") => new.remove(node),
+            ("serial" | "console", "source") if let Some(path) = element.attribute("path") => {
+                new.set_attribute(node, "path", &format!("{path}-{name}"));
+            }
+            ("devices", "graphics") if element.attribute("port").is_some() => {
+                new.set_attribute(node, "autoport", "yes")
+            }
+            ("disk", "source") if let Some(path) = source_of(parent).as_deref().and_then(copy_of) => {
+                new.set_attribute(parent.node(), "type", "file");
+                new.remove_attribute(node, "dev");
+                new.set_attribute(node, "file", path);
+            }
+            _ => {}
+        }
+    }
+    Ok(new.to_xml())
+}
+
+impl Guest {
+    /// This domain under another name and UUID.
+    pub fn renamed(&self, name: &str, uuid: &str) -> Result<String, String> {
+        let old = parse(&self.text)?;
+        let (mut new, root) = (old.clone(), old.root());
+        put(&mut new, root.node(), "name", name);
+        put(&mut new, root.node(), "uuid", uuid);
+        let entries = root.children_named("sysinfo").flat_map(Element::descendants);
+        entries
+            .filter(|entry| entry.attribute("name") == Some("uuid"))
+            .for_each(|entry| new.set_text(entry.node(), uuid));
+        Ok(new.root().to_xml())
+    }
+}
+
+/// The XML changed so that libvirt keeps the state of the TPM; nothing if it does already. By default libvirt deletes that state when a
+/// domain stops of which it has no definition of its own.
+pub fn keeping_tpm_state(xml: &str) -> Option<String> {
+    let mut document = parse(xml).ok()?;
+    let backends =
+        devices(document.root()).filter(|one| one.name() == "tpm").filter_map(|tpm| tpm.child("backend"));
+    let forgets = |one: &Element<'_>| {
+        one.attribute("type") == Some("emulator") && one.attribute("persistent_state") != Some("yes")
+    };
+    let backends: Vec<NodeId> = backends.filter(forgets).map(Element::node).collect();
+    backends.iter().for_each(|node| document.set_attribute(*node, "persistent_state", "yes"));
+    (!backends.is_empty()).then(|| document.to_xml())
+}

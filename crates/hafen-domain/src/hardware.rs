@@ -1,0 +1,259 @@
+//! Carries changes of a running libvirt domain over to its definition.
+//!
+//! A definition differs from the running domain for two reasons: somebody changed the domain, or edited the definition for the next start.
+//! To tell them apart, the domain's metadata holds a baseline: its hardware when it last agreed with the cluster. What differs from the
+//! baseline was changed in the domain. The baseline migrates with the domain, and ends with it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use hafen_cib::xml::escaped_value;
+use hafen_cib::{Document, Element, NodeId};
+use serde::{Deserialize, Serialize};
+
+use crate::disk::{chain_of, source_of};
+use crate::domain::{attribute, devices, metadata, parse, remove_child, set_metadata};
+use crate::{DiskLog, Guest};
+
+/// The XML namespace of the baseline.
+pub const BASELINE_NAMESPACE: &str = "urn:hafen:hardware:1";
+
+/// Which changes are carried over.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Scope {
+    /// Those of disks, without CDs. Missing them would lose data.
+    Disks,
+    /// All devices, the CPUs and the memory.
+    All,
+}
+
+impl Scope {
+    fn covers(self, key: &str) -> bool {
+        self == Self::All || matches!(key.split(' ').next(), Some("disk" | "chain" | "job"))
+    }
+}
+
+/// The parts of a domain that can change while it runs, by keys such as `disk vda`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Hardware(BTreeMap<String, String>);
+
+/// The key and the state of a device.
+fn part(device: Element<'_>) -> Option<(String, String)> {
+    let target = attribute(device, "target", "dev");
+    Some(match (device.name(), device.attribute("device")) {
+        ("disk", Some("cdrom" | "floppy")) => {
+            (format!("medium {}", target?), source_of(device).unwrap_or_default())
+        }
+        ("disk", _) => (format!("disk {}", target?), source_of(device).unwrap_or_default()),
+        ("interface", _) => {
+            let link =
+                ["network", "bridge", "dev"].into_iter().find_map(|name| attribute(device, "source", name));
+            (
+                format!("card {}", attribute(device, "mac", "address")?.to_lowercase()),
+                link.unwrap_or_default().to_owned(),
+            )
+        }
+        ("hostdev", _) => {
+            let values =
+                device.child("source")?.children().flat_map(Element::attributes).map(|(_, value)| value);
+            (format!("hostdev {}", values.collect::<Vec<_>>().join(" ")), String::new())
+        }
+        (name, _) => (format!("{name} {}", attribute(device, "alias", "name")?), String::new()),
+    })
+}
+
+impl Hardware {
+    fn of(guest: &Guest, domain: Element<'_>) -> Self {
+        let mut parts: BTreeMap<String, String> = devices(domain).filter_map(part).collect();
+        for disk in devices(domain).filter(|one| one.name() == "disk") {
+            let target = attribute(disk, "target", "dev").unwrap_or_default();
+            if parts.contains_key(&format!("disk {target}")) {
+                parts.insert(format!("chain {target}"), chain_of(disk).collect::<Vec<_>>().join(" "));
+                parts
+                    .extend(disk.child("mirror").and_then(source_of).map(|to| (format!("job {target}"), to)));
+            }
+        }
+        parts.insert("cpus".to_owned(), guest.sizes.cpus.to_string());
+        parts.insert("memory".to_owned(), guest.sizes.max_memory_mib.to_string());
+        Self(parts)
+    }
+
+    fn baseline(domain: Element<'_>) -> Option<Self> {
+        let part =
+            |one: Element<'_>| Some((one.attribute("key")?.to_owned(), one.attribute("state")?.to_owned()));
+        Some(Self(metadata(domain, BASELINE_NAMESPACE)?.children().filter_map(part).collect()))
+    }
+
+    /// The element for the domain's metadata.
+    pub fn to_xml(&self) -> String {
+        let part = |(key, state): (&String, &String)| {
+            format!(r#"<part key="{}" state="{}"/>"#, escaped_value(key), escaped_value(state))
+        };
+        format!("<baseline>{}</baseline>", self.0.iter().map(part).collect::<String>())
+    }
+
+    fn changed_keys<'a>(&'a self, other: &'a Self, scope: Scope) -> BTreeSet<&'a str> {
+        let keys = self.0.keys().chain(other.0.keys()).map(String::as_str);
+        keys.filter(|key| scope.covers(key) && self.0.get(*key) != other.0.get(*key)).collect()
+    }
+}
+
+/// A definition with the changes of its running domain.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Followed {
+    /// The new definition.
+    pub definition: Guest,
+    /// The domain's baseline, once that definition is stored.
+    pub baseline: Hardware,
+}
+
+impl Guest {
+    /// The hardware of a running domain, as its first baseline.
+    pub fn hardware(&self) -> Result<Hardware, String> {
+        Ok(Hardware::of(self, parse(&self.text)?.root()))
+    }
+
+    /// Whether a running domain's disks differ from its baseline. Nothing if it has none.
+    pub fn has_unrecorded_disks(&self) -> Option<bool> {
+        let document = parse(&self.text).ok()?;
+        let baseline = Hardware::baseline(document.root())?;
+        Some(!baseline.changed_keys(&Hardware::of(self, document.root()), Scope::Disks).is_empty())
+    }
+
+    /// This definition with the changes that were made to the running domain. `modified_ms` gives the time of a file's last change.
+    pub fn following(
+        &self,
+        running: &Self,
+        scope: Scope,
+        modified_ms: impl Fn(&str) -> Option<u64>,
+    ) -> Result<Followed, String> {
+        let (mut own, live) = (parse(&self.text)?, parse(&running.text)?);
+        let now = Hardware::of(running, live.root());
+        let mut baseline = Hardware::baseline(live.root())
+            .unwrap_or_else(|| assumed_baseline(Hardware::of(self, own.root()), &now, scope));
+        let changed: Vec<String> =
+            baseline.changed_keys(&now, scope).into_iter().map(str::to_owned).collect();
+        let mut log = self.disk_log.clone();
+        for key in &changed {
+            copy_part(&mut own, live.root(), key);
+            let before = baseline.0.remove(key);
+            baseline.0.extend(now.0.get(key).map(|state| (key.clone(), state.clone())));
+            if let Some((old, new)) = before.zip(now.0.get(key)).filter(|_| key.starts_with("disk ")) {
+                log.note_replacement(&old, new, modified_ms(&old));
+            }
+        }
+        log.jobs = DiskLog::jobs_of(live.root());
+        if changed.is_empty() && log == self.disk_log {
+            return Ok(Followed { definition: self.clone(), baseline });
+        }
+        log.write(&mut own);
+        set_metadata(&mut own, BASELINE_NAMESPACE, None);
+        Ok(Followed { definition: Self::parse(&own.to_xml())?, baseline })
+    }
+}
+
+/// The baseline of a domain that has none, because it was imported or an earlier release started it. Its disks count as changed, since a
+/// start from an old one would lose data. What only the definition has may wait for the next start, and is kept unless all is accepted.
+fn assumed_baseline(defined: Hardware, now: &Hardware, scope: Scope) -> Hardware {
+    let is_comparable = |key: &str| {
+        matches!(key.split(' ').next(), Some("disk" | "medium" | "card" | "hostdev" | "cpus" | "memory"))
+    };
+    let mut parts = defined.0;
+    parts.retain(|key, _| {
+        is_comparable(key) && (scope == Scope::All || !key.starts_with("disk ") || now.0.contains_key(key))
+    });
+    parts.extend(
+        now.0.iter().filter(|(key, _)| !is_comparable(key)).map(|(key, state)| (key.clone(), state.clone())),
+    );
+    Hardware(parts)
+}
+
+/// Makes one part of a definition what it is in the running domain.
+fn copy_part(own: &mut Document, live: Element<'_>, key: &str) {
+    let names: &[&str] = match key {
+        "cpus" => &["vcpu", "vcpus"],
+        "memory" => &["memory", "currentMemory"],
+        _ if key.starts_with("job ") => &[],
+        _ => {
+            return copy_device(
+                own,
+                live,
+                &key.strip_prefix("chain ").map_or(key.to_owned(), |target| format!("disk {target}")),
+            );
+        }
+    };
+    for name in names {
+        let root = own.root().node();
+        remove_child(own, root, name);
+        live.child(name).into_iter().for_each(|element| _ = own.append_copy(root, element));
+    }
+}
+
+fn copy_device(own: &mut Document, live: Element<'_>, key: &str) {
+    let is_it = |one: &Element<'_>| part(*one).is_some_and(|(its, _)| its == key);
+    let (old, root) = (devices(own.root()).find(is_it).map(Element::node), own.root().node());
+    match (old, devices(live).find(is_it)) {
+        // Its other settings may wait for the next start.
+        (Some(old), Some(new)) if new.name() == "disk" => {
+            set_source(own, old, new, attribute(new, "driver", "type"))
+        }
+        (old, new) => {
+            old.into_iter().for_each(|node| own.remove(node));
+            let Some(new) = new else { return };
+            let all = own
+                .root()
+                .child("devices")
+                .map(Element::node)
+                .unwrap_or_else(|| own.append_element(root, "devices"));
+            let is_missing = |controller: &Element<'_>| {
+                let place =
+                    |one: Element<'_>| ["type", "index"].map(|name| one.attribute(name).map(str::to_owned));
+                devices(own.root())
+                    .all(|other| other.name() != "controller" || place(other) != place(*controller))
+            };
+            let controllers: Vec<_> =
+                devices(live).filter(|one| one.name() == "controller").filter(is_missing).collect();
+            for device in controllers.into_iter().chain(Some(new).filter(|new| new.name() != "controller")) {
+                let node = own.append_copy(all, device);
+                remove_runtime_state(own, node);
+            }
+        }
+    }
+}
+
+/// Gives a `<disk>` the source and the backing files of another one, or of a `<mirror>`.
+pub(crate) fn set_source(own: &mut Document, disk: NodeId, from: Element<'_>, format: Option<&str>) {
+    own.set_attribute(disk, "type", from.attribute("type").unwrap_or("file"));
+    for name in ["source", "backingStore"] {
+        remove_child(own, disk, name);
+        from.child(name).into_iter().for_each(|element| _ = own.append_copy(disk, element));
+    }
+    if let Some(format) = format {
+        let driver = own
+            .element(disk)
+            .child("driver")
+            .map(Element::node)
+            .unwrap_or_else(|| own.append_element(disk, "driver"));
+        own.set_attribute(driver, "type", format);
+    }
+    remove_runtime_state(own, disk);
+}
+
+/// Removes from a device what libvirt adds for one run.
+fn remove_runtime_state(own: &mut Document, device: NodeId) {
+    remove_child(own, device, "mirror");
+    if attribute(own.element(device), "alias", "name").is_some_and(|name| !name.starts_with("ua-")) {
+        remove_child(own, device, "alias");
+    }
+    let numbered =
+        own.element(device).descendants().filter(|one| matches!(one.name(), "source" | "backingStore"));
+    for node in numbered.map(Element::node).collect::<Vec<_>>() {
+        own.remove_attribute(node, "index");
+    }
+    // libvirt ends the chain that it has detected with an empty element. In a definition, that would hide a later backing file.
+    if own.element(device).child("backingStore").is_some_and(|store| store.child("source").is_none()) {
+        remove_child(own, device, "backingStore");
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,20 @@
+//! `pure`: the definitions of VMs, in libvirt's XML and xl's syntax.
+
+mod disk;
+mod disk_log;
+mod domain;
+mod guest;
+mod hardware;
+mod need;
+mod recipe;
+mod requirements;
+mod xl;
+mod xl_requirements;
+
+pub use disk::{Disk, RemoteImage};
+pub use disk_log::{BlockJob, DiskLog};
+pub use domain::keeping_tpm_state;
+pub use guest::{Guest, Hypervisor, Sizes};
+pub use hardware::{BASELINE_NAMESPACE, Followed, Hardware, Scope};
+pub use need::{Need, Role};
+pub use recipe::{Identities, Recipe};

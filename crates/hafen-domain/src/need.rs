@@ -1,0 +1,240 @@
+//! What a guest needs of a host, and what to do where that is missing.
+
+use std::net::IpAddr;
+
+use serde::{Deserialize, Serialize};
+
+use crate::Guest;
+
+/// What a path is to a guest.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Role {
+    /// A disk that it writes.
+    Disk,
+    /// The folder of its UEFI variables.
+    Uefi,
+    /// The folder of its TPM's state.
+    Tpm,
+    /// A folder that it writes, or that gets its disks.
+    Folder,
+    /// A CD image.
+    Iso,
+    /// Anything else that it only reads.
+    File,
+    /// A backing file or a read-only disk. A copy must have the same content.
+    Base,
+    /// The folder of a log or a socket.
+    OwnFolder,
+}
+
+impl Role {
+    /// Whether all hosts must reach the very same data. Otherwise a copy will do.
+    pub fn is_written(self) -> bool {
+        matches!(self, Self::Disk | Self::Uefi | Self::Tpm | Self::Folder)
+    }
+}
+
+/// Something that can tie a guest to a host.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Need {
+    /// An absolute path, or libvirt's `POOL/VOLUME`.
+    Path(Role, String),
+    /// A bridge or another network device.
+    Bridge(String),
+    /// A network of libvirt.
+    Network(String),
+    /// A secret of libvirt, by its UUID or usage.
+    Secret(String),
+    /// Hardware that is passed through.
+    Device(String),
+    /// A domain type, an architecture and a machine type.
+    Machine(String, String, String),
+    /// A domain type and a `<cpu>` element.
+    Cpu(String, String),
+    /// All features of the CPU on which it was started. That matters only for live migration.
+    HostCpu,
+    /// An address or a name that it listens on.
+    Address(String),
+    /// UEFI firmware that libvirt chooses.
+    Firmware {
+        /// The domain's type.
+        kind: String,
+        /// Its architecture.
+        arch: Option<String>,
+        /// Its machine type.
+        machine: Option<String>,
+        /// Whether the firmware must have Secure Boot.
+        is_secure: bool,
+    },
+    /// Reserved huge pages: their size in KiB unless it is the host's default, and their sum in MiB.
+    HugePages(Option<u64>, u64),
+    /// The highest CPU that it is pinned to.
+    CpuNumber(u32),
+    /// The highest NUMA node that it is bound to.
+    NumaNode(u32),
+    /// A network filter of libvirt.
+    Filter(String),
+    /// A program that libvirt runs for it.
+    Program(String),
+    /// A swtpm that can hand its state over on shared storage. That matters only for live migration.
+    TpmMigration,
+    /// The bridge that xl uses for a network card that names none.
+    DefaultBridge,
+    /// Hardware virtualization in Xen.
+    XenHvm,
+}
+
+impl Need {
+    /// Whether it can start without this.
+    pub fn is_for_migration(&self) -> bool {
+        matches!(self, Self::HostCpu | Self::TpmMigration)
+    }
+
+    /// The nearest need that a host of the previous release can check.
+    pub fn for_previous_release(&self) -> Option<Self> {
+        match self {
+            Self::Path(Role::Base, path) => Some(Self::Path(Role::File, path.clone())),
+            Self::Path(Role::OwnFolder, _) => None,
+            Self::Path(..) | Self::Bridge(_) | Self::Network(_) | Self::Secret(_) | Self::Device(_) => {
+                Some(self.clone())
+            }
+            Self::Machine(..) | Self::Cpu(..) | Self::HostCpu => Some(self.clone()),
+            _ => None,
+        }
+    }
+
+    /// Its name in a sentence.
+    pub fn subject(&self) -> String {
+        match self {
+            Self::Path(Role::Disk, path) => format!("the disk {path}"),
+            Self::Path(Role::Uefi, path) => format!("the folder of its UEFI variables, {path},"),
+            Self::Path(Role::Tpm, path) => format!("its TPM state in {path}"),
+            Self::Path(Role::Folder | Role::OwnFolder, path) => format!("the folder {path}"),
+            Self::Path(Role::Iso, path) => format!("the ISO image {path}"),
+            Self::Path(Role::File | Role::Base, path) => format!("the file {path}"),
+            Self::Bridge(name) => format!("the bridge {name}"),
+            Self::Network(name) => format!("libvirt's network {name}"),
+            Self::Secret(name) => format!("libvirt's secret {name}"),
+            Self::Device(kind) => format!("its passed-through {kind} device"),
+            Self::Machine(kind, _, machine) => format!("the machine type {machine} ({kind})"),
+            Self::Cpu(..) | Self::HostCpu => "the CPU".to_owned(),
+            Self::Address(address) => format!("the address {address}"),
+            Self::Firmware { is_secure, .. } => {
+                format!("UEFI firmware{}", if *is_secure { " with Secure Boot" } else { "" })
+            }
+            Self::HugePages(None, _) => "the pool of huge pages".to_owned(),
+            Self::HugePages(Some(kib), _) => format!("the pool of huge pages of {kib} KiB"),
+            Self::CpuNumber(number) => format!("CPU {number}, which the VM is pinned to,"),
+            Self::NumaNode(number) => format!("NUMA node {number}"),
+            Self::Filter(name) => format!("libvirt's network filter {name}"),
+            Self::Program(name) => format!("the program {name}"),
+            Self::TpmMigration => "swtpm".to_owned(),
+            Self::DefaultBridge => "xl's default bridge".to_owned(),
+            Self::XenHvm => "hardware virtualization".to_owned(),
+        }
+    }
+
+    /// How to meet it.
+    pub fn fix(&self) -> &'static str {
+        match self {
+            Self::Path(_, volume) if !volume.starts_with('/') => {
+                "Its pool must be on shared storage, and be defined, started and refreshed there (`virsh pool-refresh`)"
+            }
+            Self::Path(Role::Disk | Role::Folder, _) => {
+                "Put it on shared storage, with the same path on all hosts"
+            }
+            Self::Path(Role::Uefi, _) => {
+                "Shut the VM down, move its file to shared storage, and set that path in <nvram>"
+            }
+            Self::Path(Role::Tpm, _) => {
+                "Shut the VM down, move that folder to shared storage, and mount it there on all hosts"
+            }
+            Self::Path(Role::Iso, _) => "Copy it to all hosts, or go without it",
+            Self::Path(Role::File, _) => "Copy or install it there",
+            Self::Path(Role::Base, _) => "Put it on shared storage, or copy it there",
+            Self::Bridge(_) | Self::DefaultBridge | Self::Path(Role::OwnFolder, _) => "Create it there",
+            Self::Address(_) => {
+                "Let the VM listen on 127.0.0.1, which `hafen vm screen` reaches from any host"
+            }
+            Self::Firmware { .. } => "Install the package ovmf there",
+            Self::HugePages(..) => "Reserve enough huge pages there, or remove <hugepages>",
+            Self::CpuNumber(_) | Self::NumaNode(_) => "Use only numbers that all hosts have",
+            Self::Filter(_) => "Add it there with `virsh nwfilter-define`",
+            Self::Program(_) => "Install it there",
+            Self::TpmMigration => "Install swtpm 0.8 or newer",
+            Self::XenHvm => "Enable it in the firmware",
+            Self::Network(_) => {
+                "Start it there with `virsh net-start` and `virsh net-autostart`, or use a bridge"
+            }
+            Self::Secret(_) => "Add it there with `virsh secret-define` and `virsh secret-set-value`",
+            Self::Device(_) => "Remove the device",
+            Self::Machine(..) => "Install the same QEMU there, and enable virtualization in the firmware",
+            Self::Cpu(..) | Self::HostCpu => {
+                "Give the VM a CPU model that all hosts have (`virsh hypervisor-cpu-baseline`)"
+            }
+        }
+    }
+}
+
+/// What the readers of definitions note about a guest.
+impl Guest {
+    pub(crate) fn need_path(&mut self, role: Role, path: &str) {
+        self.needs.insert(Need::Path(role, path.to_owned()));
+    }
+
+    /// Notes a file, a socket or a device. A name without a path is the hypervisor's to find.
+    pub(crate) fn need_file(&mut self, path: &str) {
+        if path.starts_with('/') {
+            self.need_path(Role::File, path);
+        }
+    }
+
+    /// Notes the folder of a file that the hypervisor makes.
+    pub(crate) fn need_folder_of(&mut self, path: &str) {
+        if let Some((folder, _)) = path.rsplit_once('/').filter(|(folder, _)| folder.starts_with('/')) {
+            self.need_path(Role::OwnFolder, folder);
+        }
+    }
+
+    pub(crate) fn need_address(&mut self, address: &str) {
+        let address = address.trim_matches(['[', ']']);
+        let is_anywhere =
+            address.parse::<IpAddr>().is_ok_and(|address| address.is_loopback() || address.is_unspecified());
+        if !is_anywhere && !matches!(address, "" | "localhost") {
+            self.needs.insert(Need::Address(address.to_owned()));
+        }
+    }
+
+    pub(crate) fn need_huge_pages(&mut self, size_kib: Option<u64>, mib: u64) {
+        self.needs.insert(Need::HugePages(size_kib, mib));
+    }
+
+    pub(crate) fn claim_port(&mut self, port: &str) {
+        if port.parse::<u16>().is_ok_and(|port| port > 0) {
+            self.claims.insert(format!("the port {port}"));
+            self.skip(format!("whether the port {port} is free"));
+        }
+    }
+
+    pub(crate) fn pass_through(&mut self, kind: &str) {
+        let part = format!("the passed-through {kind} device");
+        let number = self.devices.iter().filter(|one| one.starts_with(&part)).count() + 1;
+        self.devices.insert(format!("{part} {number}"));
+        self.needs.insert(Need::Device(kind.to_owned()));
+        self.forbid_migration("it has a passed-through device");
+    }
+
+    pub(crate) fn forbid_migration(&mut self, reason: &str) {
+        self.immovable.get_or_insert_with(|| reason.to_owned());
+    }
+
+    /// Notes something that the hosts are not asked about.
+    pub(crate) fn skip(&mut self, what: impl Into<String>) {
+        self.unchecked.insert(what.into());
+    }
+
+    /// The memory that it takes from its host's huge pages, in MiB.
+    pub fn huge_pages_mib(&self) -> u64 {
+        self.needs.iter().map(|need| if let Need::HugePages(_, mib) = need { *mib } else { 0 }).sum()
+    }
+}

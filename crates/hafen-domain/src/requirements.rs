@@ -1,0 +1,381 @@
+//! Everything in libvirt's domain XML that refers to the host, element by element as in libvirt's schema.
+//!
+//! Each reference becomes a need that the hosts are asked about, a claim that no other VM may have, or an entry in the list of what is not
+//! checked. An element that is unknown here is listed as not checked too.
+
+use hafen_cib::Element;
+
+use crate::disk::{chain_of, source_of};
+use crate::domain::{attribute, devices, kib, text_of};
+use crate::{Guest, Hypervisor, Need, Role};
+
+const NVRAM_FOLDER: &str = "/var/lib/libvirt/qemu/nvram";
+const TPM_FOLDER: &str = "/var/lib/libvirt/swtpm";
+/// libvirt makes a folder for each run of a domain below these.
+const LIBVIRT_FOLDERS: [&str; 3] = ["/var/lib/libvirt/qemu/", "/run/libvirt/", "/var/run/libvirt/"];
+/// How the names begin that libvirt gives to network devices. It ignores them in a definition.
+const GENERATED_NAMES: [&str; 4] = ["vnet", "vif", "macvtap", "macvlan"];
+/// The elements of a domain that take nothing from the host.
+const PORTABLE: &str = "name uuid genid title description metadata memory currentMemory maxMemory memtune vcpus iothreads iothreadids \
+    defaultiothread clock pm perf on_poweroff on_reboot on_crash on_lockfailure bootloader_args keywrap idmap devices";
+/// The same for devices.
+const PORTABLE_DEVICES: &str =
+    "controller sound hub memballoon watchdog panic iommu redirfilter nvram crypto";
+/// The image formats with which QEMU refuses a migration.
+const IMMOVABLE_FORMATS: [&str; 6] = ["vmdk", "vdi", "vpc", "vhdx", "qcow", "fat"];
+
+fn is_in(list: &str, name: &str) -> bool {
+    list.split_whitespace().any(|one| one == name)
+}
+
+pub(crate) fn read(domain: Element<'_>, guest: &mut Guest) {
+    for element in domain.children() {
+        match element.name() {
+            "os" => boot(element, guest),
+            "cpu" => cpu(element, domain, guest),
+            "vcpu" | "cputune" | "numatune" => pinning(element, guest),
+            "memoryBacking" => memory_backing(element, guest),
+            "bootloader" => guest.need_file(element.text().trim()),
+            "sysinfo" => element
+                .children()
+                .filter_map(|entry| entry.attribute("file"))
+                .for_each(|path| guest.need_file(path)),
+            "blkiotune" => {
+                element
+                    .children()
+                    .filter_map(|device| text_of(device, "path"))
+                    .for_each(|path| guest.need_file(&path));
+            }
+            "features" if attribute(element, "hyperv", "mode") == Some("passthrough") => {
+                guest.forbid_migration("it has all Hyper-V features of its host");
+            }
+            "launchSecurity" => {
+                guest.skip("encrypted memory");
+                guest.forbid_migration("its memory is encrypted");
+            }
+            "seclabel" if element.attribute("type") == Some("static") => guest.skip("its security label"),
+            "resource" if text_of(element, "partition").is_some_and(|name| name != "/machine") => {
+                guest.skip("its cgroup partition");
+            }
+            "features" | "seclabel" | "resource" => {}
+            name if is_in(PORTABLE, name) => {}
+            name => guest.skip(format!("<{name}>")),
+        }
+    }
+    devices(domain).for_each(|one| device(one, guest));
+}
+
+fn boot(os: Element<'_>, guest: &mut Guest) {
+    let kind = os.parent().and_then(|domain| domain.attribute("type")).unwrap_or_default();
+    let files =
+        ["kernel", "initrd", "dtb", "shim", "loader"].into_iter().filter_map(|name| text_of(os, name));
+    let tables =
+        os.children_named("acpi").flat_map(Element::children).map(|table| table.text().trim().to_owned());
+    files.chain(tables).for_each(|path| guest.need_file(&path));
+    attribute(os, "nvram", "template").into_iter().for_each(|path| guest.need_file(path));
+    guest.nvram = text_of(os, "nvram").or_else(|| source_of(os.child("nvram")?));
+    let is_automatic = os.attribute("firmware") == Some("efi");
+    let is_uefi = is_automatic || attribute(os, "loader", "type") == Some("pflash");
+    if guest.nvram.is_none() && is_uefi && attribute(os, "loader", "stateless") != Some("yes") {
+        guest.nvram = Some(format!("{NVRAM_FOLDER}/{}_VARS.fd", guest.name));
+    }
+    // The file is made at the first start.
+    match guest.nvram.clone().as_deref().map(|path| (path, path.rsplit_once('/'))) {
+        Some((path, Some((folder, _)))) if path.starts_with('/') => guest.need_path(Role::Uefi, folder),
+        Some((other, _)) => guest.skip(format!("the UEFI variables {other}")),
+        None => {}
+    }
+    if guest.hypervisor != Hypervisor::Kvm {
+        return;
+    }
+    let [arch, machine] = ["arch", "machine"].map(|name| attribute(os, "type", name).map(str::to_owned));
+    guest.needs.extend(
+        arch.clone()
+            .zip(machine.clone())
+            .map(|(arch, machine)| Need::Machine(kind.to_owned(), arch, machine)),
+    );
+    if is_automatic && text_of(os, "loader").is_none() {
+        let mut features = os.children_named("firmware").flat_map(Element::children);
+        let is_secure = attribute(os, "loader", "secure") == Some("yes")
+            || features.any(|one| {
+                one.attribute("name") == Some("secure-boot") && one.attribute("enabled") == Some("yes")
+            });
+        guest.needs.insert(Need::Firmware { kind: kind.to_owned(), arch, machine, is_secure });
+    }
+}
+
+fn cpu(cpu: Element<'_>, domain: Element<'_>, guest: &mut Guest) {
+    let is_custom = matches!(cpu.attribute("mode"), None | Some("custom"));
+    // These models run anywhere, although libvirt lists features of them that many CPUs lack.
+    let is_special = text_of(cpu, "model").is_some_and(|model| !model.starts_with("qemu"));
+    if !is_custom {
+        guest.needs.insert(Need::HostCpu);
+    } else if guest.hypervisor == Hypervisor::Kvm && is_special && cpu.attribute("check") != Some("none") {
+        guest
+            .needs
+            .insert(Need::Cpu(domain.attribute("type").unwrap_or_default().to_owned(), cpu.to_xml_compact()));
+    } else if is_special {
+        guest.skip("its CPU model");
+    }
+    let invtsc = cpu.children_named("feature").find(|one| one.attribute("name") == Some("invtsc"));
+    let has_invtsc = invtsc.map_or(cpu.attribute("migratable") == Some("off"), |one| {
+        matches!(one.attribute("policy"), None | Some("require" | "force"))
+    });
+    let hyperv = domain.child("features").and_then(|features| features.child("hyperv"));
+    let reenlightens = hyperv.and_then(|all| attribute(all, "reenlightenment", "state")) == Some("on");
+    let mut timers = domain.children_named("clock").flat_map(Element::children);
+    if timers.any(|timer| timer.attribute("name") == Some("tsc") && timer.attribute("frequency").is_some()) {
+        guest.skip("its TSC frequency");
+    } else if has_invtsc || reenlightens {
+        guest.forbid_migration("its clock depends on its host's TSC, and has no fixed frequency");
+    }
+}
+
+/// The highest number in a list such as `0-3,^2,8`.
+pub(crate) fn highest(set: &str) -> Option<u32> {
+    let included = set.split(',').map(str::trim).filter(|part| !part.starts_with('^'));
+    included.filter_map(|part| part.rsplit('-').next()?.trim().parse().ok()).max()
+}
+
+fn pinning(element: Element<'_>, guest: &mut Guest) {
+    for one in std::iter::once(element).chain(element.children()) {
+        guest.needs.extend(one.attribute("cpuset").and_then(highest).map(Need::CpuNumber));
+        guest.needs.extend(one.attribute("nodeset").and_then(highest).map(Need::NumaNode));
+        if matches!(one.name(), "cachetune" | "memorytune") {
+            guest.skip(format!("<{}>", one.name()));
+        } else if one.attribute("placement") == Some("auto") {
+            guest.needs.insert(Need::Program("numad".to_owned()));
+        }
+    }
+}
+
+fn memory_backing(backing: Element<'_>, guest: &mut Guest) {
+    let Some(huge) = backing.child("hugepages") else { return };
+    let size_kib = |page: Element<'_>| kib(page, page.attribute("size")?);
+    match huge.children_named("page").collect::<Vec<_>>()[..] {
+        [] => guest.need_huge_pages(None, guest.sizes.max_memory_mib),
+        [page] if page.attribute("nodeset").is_none() => {
+            guest.need_huge_pages(size_kib(page), guest.sizes.max_memory_mib)
+        }
+        ref pages => {
+            pages.iter().for_each(|page| guest.need_huge_pages(size_kib(*page), 1));
+            guest.skip("the number of huge pages for each NUMA cell");
+        }
+    }
+}
+
+fn device(device: Element<'_>, guest: &mut Guest) {
+    let kind = device.attribute("type").unwrap_or_default();
+    for part in device.descendants() {
+        let secret = match part.name() {
+            "secret" => part.attribute("uuid").or(part.attribute("usage")),
+            "encryption" => part.attribute("secret"),
+            _ => None,
+        };
+        guest.needs.extend(secret.map(|key| Need::Secret(key.to_owned())));
+        part.attribute("rendernode").into_iter().for_each(|path| guest.need_file(path));
+    }
+    attribute(device, "rom", "file").into_iter().for_each(|path| guest.need_file(path));
+    match device.name() {
+        "disk" if kind == "nvme" => guest.pass_through(kind),
+        "disk" => disk(device, guest),
+        "interface" => interface(device, kind, guest),
+        "hostdev" => guest.pass_through(kind),
+        "serial" | "parallel" if kind == "dev" => guest.pass_through(device.name()),
+        "smartcard" if device.attribute("mode") != Some("passthrough") => guest.pass_through("smart card"),
+        "serial" | "parallel" | "console" | "channel" | "redirdev" | "smartcard" => {
+            stream(device, kind, guest)
+        }
+        "input" if matches!(kind, "evdev" | "passthrough") => guest.pass_through("input"),
+        "tpm" => tpm(device, guest),
+        "filesystem" => {
+            let folder = attribute(device, "source", "dir");
+            guest.devices.extend(folder.map(|folder| format!("the folder {folder}")));
+            folder.into_iter().for_each(|folder| guest.need_path(Role::Folder, folder));
+            let helpers = [attribute(device, "binary", "path"), attribute(device, "source", "socket")];
+            helpers.into_iter().flatten().for_each(|path| guest.need_file(path));
+            guest.forbid_migration("it mounts a folder of its host");
+        }
+        "graphics" => graphics(device, kind, guest),
+        "emulator" => guest.need_file(device.text().trim()),
+        name => other_device(device, name, kind, guest),
+    }
+}
+
+fn other_device(device: Element<'_>, name: &str, kind: &str, guest: &mut Guest) {
+    match (name, device.child("backend"), device.child("source")) {
+        ("video", ..) if device.descendants().any(|one| one.attribute("accel3d") == Some("yes")) => {
+            guest.forbid_migration("it has 3D acceleration");
+        }
+        ("shmem", ..) => {
+            attribute(device, "server", "path").into_iter().for_each(|path| guest.need_file(path));
+            if device.attribute("role") != Some("master") {
+                guest.forbid_migration("it shares memory with its host");
+            }
+        }
+        ("rng", Some(backend), _) if backend.attribute("model") == Some("egd") => {
+            stream(backend, backend.attribute("type").unwrap_or_default(), guest);
+        }
+        ("rng", Some(backend), _) => guest.need_file(backend.text().trim()),
+        ("memory", _, Some(source)) => {
+            // The file of an NVDIMM is its content.
+            match text_of(source, "path") {
+                Some(path) if path.starts_with("/dev/") => guest.pass_through("NVDIMM"),
+                path => path.into_iter().for_each(|path| guest.need_path(Role::Disk, &path)),
+            }
+            guest.needs.extend(text_of(source, "nodemask").as_deref().and_then(highest).map(Need::NumaNode));
+            if source.child("pagesize").is_some() {
+                guest.skip("the huge pages of its memory modules");
+            }
+        }
+        ("vsock", ..) if attribute(device, "cid", "auto") != Some("yes") => {
+            guest
+                .claims
+                .extend(attribute(device, "cid", "address").map(|cid| format!("the vsock address {cid}")));
+        }
+        ("lease", ..) => {
+            attribute(device, "target", "path").into_iter().for_each(|path| guest.need_file(path))
+        }
+        ("audio", ..) if !matches!(kind, "none" | "spice") => {
+            guest.skip(format!("the host's audio ({kind})"))
+        }
+        ("video" | "rng" | "memory" | "vsock" | "audio" | "input", ..) => {}
+        _ if is_in(PORTABLE_DEVICES, name) => {}
+        _ => guest.skip(format!("<{name}>")),
+    }
+}
+
+fn disk(disk: Element<'_>, guest: &mut Guest) {
+    for base in chain_of(disk) {
+        if base.starts_with('/') {
+            guest.need_path(Role::Base, &base);
+        } else {
+            guest.skip(format!("the backing file {base}"));
+        }
+    }
+    let Some(source) = disk.child("source") else { return };
+    let helpers =
+        [attribute(source, "config", "file"), attribute(source, "host", "socket"), source.attribute("path")];
+    helpers.into_iter().flatten().for_each(|path| guest.need_file(path));
+    let format = attribute(disk, "driver", "type").filter(|format| IMMOVABLE_FORMATS.contains(format));
+    if let Some(format) = format {
+        guest.forbid_migration(&format!("it has an image in the format {format}"));
+    } else if disk.child("transient").is_some() {
+        guest.forbid_migration("it has a transient disk");
+    }
+}
+
+fn interface(card: Element<'_>, kind: &str, guest: &mut Guest) {
+    let source = |name| attribute(card, "source", name).map(str::to_owned);
+    let mac = attribute(card, "mac", "address").map(str::to_lowercase);
+    let link = source("bridge").or(source("dev")).filter(|_| kind != "vdpa");
+    let need = source("network").map(Need::Network).or(link.map(Need::Bridge));
+    let place = need.as_ref().map(|need| format!(" on {}", need.subject())).unwrap_or_default();
+    guest.devices.extend(mac.as_ref().map(|mac| format!("the network card {mac}{place}")));
+    guest.macs.extend(mac);
+    guest.needs.extend(need);
+    guest.needs.extend(attribute(card, "filterref", "filter").map(|name| Need::Filter(name.to_owned())));
+    let files = [("script", "path"), ("downscript", "path"), ("backend", "tap"), ("backend", "vhost")];
+    files
+        .into_iter()
+        .filter_map(|(child, name)| attribute(card, child, name))
+        .for_each(|path| guest.need_file(path));
+    let is_own = |name: &&str| !GENERATED_NAMES.iter().any(|start| name.starts_with(start));
+    if let Some(name) = attribute(card, "target", "dev").filter(is_own) {
+        guest.claims.insert(format!("the network device {name}"));
+        guest.needs.extend(
+            (attribute(card, "target", "managed") == Some("no")).then(|| Need::Bridge(name.to_owned())),
+        );
+    }
+    if attribute(card, "backend", "type") == Some("passt") {
+        guest.needs.insert(Need::Program("passt".to_owned()));
+    }
+    match kind {
+        "hostdev" | "vdpa" => guest.pass_through("network"),
+        "vhostuser" => {
+            endpoint(source("path").as_deref(), source("mode").as_deref() == Some("server"), guest)
+        }
+        "server" => {
+            source("address").into_iter().for_each(|address| guest.need_address(&address));
+            source("port").into_iter().for_each(|port| guest.claim_port(&port));
+        }
+        "client" | "udp" | "mcast" => guest.skip(format!("the network connection of the type {kind}")),
+        _ if card.child("portForward").is_some() => guest.skip("its forwarded ports"),
+        _ => {}
+    }
+}
+
+/// A Unix socket that QEMU makes or connects to.
+fn endpoint(path: Option<&str>, is_server: bool, guest: &mut Guest) {
+    match path.filter(|path| !LIBVIRT_FOLDERS.iter().any(|folder| path.starts_with(folder))) {
+        Some(path) if is_server => {
+            guest.need_folder_of(path);
+            guest.claims.insert(format!("the socket {path}"));
+        }
+        Some(path) => guest.need_file(path),
+        None => {}
+    }
+}
+
+/// The host's end of a character device.
+fn stream(device: Element<'_>, kind: &str, guest: &mut Guest) {
+    attribute(device, "log", "file").into_iter().for_each(|path| guest.need_folder_of(path));
+    for source in device.children_named("source") {
+        let (path, is_server) = (source.attribute("path"), source.attribute("mode") == Some("bind"));
+        match kind {
+            "unix" => endpoint(path, is_server, guest),
+            "file" => path.into_iter().for_each(|path| guest.need_folder_of(path)),
+            "dev" => path.into_iter().for_each(|path| guest.need_file(path)),
+            "pipe" => guest.skip(format!("the pipe {}", path.unwrap_or_default())),
+            "tcp" | "udp" if is_server => {
+                source.attribute("host").into_iter().for_each(|address| guest.need_address(address));
+                source.attribute("service").into_iter().for_each(|port| guest.claim_port(port));
+            }
+            "tcp" | "udp" => {
+                guest.skip(format!("the connection to {}", source.attribute("host").unwrap_or("localhost")))
+            }
+            _ => {}
+        }
+    }
+}
+
+fn tpm(device: Element<'_>, guest: &mut Guest) {
+    let Some(backend) = device.child("backend").filter(|one| one.attribute("type") == Some("emulator"))
+    else {
+        return guest.pass_through("TPM");
+    };
+    match attribute(backend, "source", "path") {
+        Some(file) if attribute(backend, "source", "type") == Some("file") => {
+            guest.need_path(Role::Tpm, file.rsplit_once('/').map_or(file, |(folder, _)| folder));
+        }
+        folder => guest.need_path(Role::Tpm, folder.unwrap_or(TPM_FOLDER)),
+    }
+    guest.needs.extend([Need::Program("swtpm".to_owned()), Need::TpmMigration]);
+}
+
+fn graphics(device: Element<'_>, kind: &str, guest: &mut Guest) {
+    endpoint(device.attribute("socket"), true, guest);
+    device.attribute("listen").into_iter().for_each(|address| guest.need_address(address));
+    for listen in device.children_named("listen") {
+        match listen.attribute("type") {
+            Some("address") => {
+                listen.attribute("address").into_iter().for_each(|address| guest.need_address(address))
+            }
+            Some("network") => {
+                guest.needs.extend(listen.attribute("network").map(|name| Need::Network(name.to_owned())))
+            }
+            _ => endpoint(listen.attribute("socket"), true, guest),
+        }
+    }
+    if device.attribute("autoport") != Some("yes") {
+        ["port", "tlsPort", "websocket"]
+            .into_iter()
+            .filter_map(|name| device.attribute(name))
+            .for_each(|port| guest.claim_port(port));
+    }
+    if kind == "egl-headless" || attribute(device, "gl", "enable") == Some("yes") {
+        guest.forbid_migration("it has 3D acceleration");
+    } else if !matches!(kind, "vnc" | "spice") {
+        guest.skip(format!("the display of the type {kind}"));
+    }
+}

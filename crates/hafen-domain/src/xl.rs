@@ -1,0 +1,147 @@
+//! Reads and changes a VM's definition for `xl`, by the rules of xl.cfg(5).
+
+use hafen_vm::XlConfig;
+
+use crate::{Disk, Guest, Hypervisor, Identities, RemoteImage, Role, Sizes, xl_requirements};
+
+/// What old disk specifications put before a path.
+const DISK_PREFIXES: [&str; 10] =
+    ["phy", "file", "tap", "tap2", "tapdisk", "aio", "raw", "qcow", "qcow2", "vhd"];
+
+const FORMATS: [&str; 5] = ["raw", "qcow", "qcow2", "vhd", "qed"];
+
+pub(crate) fn quoted(text: &str) -> String {
+    format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n"))
+}
+
+pub(crate) fn list(items: impl Iterator<Item = String>) -> String {
+    format!("[ {} ]", items.map(|item| quoted(&item)).collect::<Vec<_>>().join(", "))
+}
+
+pub(crate) fn option<'a>(specification: &'a str, name: &str) -> Option<&'a str> {
+    specification
+        .split(',')
+        .find_map(|part| Some(part.trim().strip_prefix(name)?.trim_start().strip_prefix('=')?.trim()))
+}
+
+/// In either syntax of xl-disk-configuration(5). Nothing for an empty drive.
+fn disk(specification: &str) -> Option<Disk> {
+    let (head, last) = specification.split_once("target=").unwrap_or((specification, ""));
+    let flags = ["cdrom", "discard", "no-discard", "direct-io-safe", "trusted", "untrusted"];
+    let mut words =
+        head.split(',').map(str::trim).filter(|word| !word.contains('=') && !flags.contains(word));
+    let mut source = if last.is_empty() { words.next()? } else { last };
+    let mut format = option(head, "format").or_else(|| words.clone().find(|word| FORMATS.contains(word)));
+    while let Some((prefix, rest)) =
+        source.split_once(':').filter(|(prefix, _)| DISK_PREFIXES.contains(prefix))
+    {
+        (format, source) = (format.or(FORMATS.into_iter().find(|one| *one == prefix)), rest);
+    }
+    let mut words = words.filter(|word| !word.is_empty() && !FORMATS.contains(word));
+    let target = option(head, "vdev").or_else(|| words.next())?.trim_start_matches("ioemu:");
+    let access = option(head, "access").or_else(|| words.next()).unwrap_or("w");
+    let is_cd = target.ends_with(":cdrom")
+        || head.split(',').any(|word| matches!(word.trim(), "cdrom" | "devtype=cdrom"));
+    let role = if is_cd {
+        Role::Iso
+    } else if access.contains('w') {
+        Role::Disk
+    } else {
+        Role::File
+    };
+    let provider = option(head, "script").filter(|script| *script != "block").or(option(head, "backend"));
+    let full = match provider {
+        Some(name) => format!("{}:{source}", name.trim_start_matches('/')),
+        None if source.starts_with('/') || source.contains(':') => source.to_owned(),
+        None => format!("/dev/{source}"),
+    };
+    (!source.is_empty()).then(|| Disk {
+        format: format.unwrap_or("raw").to_owned(),
+        role,
+        is_shareable: access.ends_with('!'),
+        remote: RemoteImage::of_xl(source),
+        ..Disk::raw(target.split(':').next().unwrap_or(target), &full)
+    })
+}
+
+pub(crate) fn read(text: &str) -> Result<Guest, String> {
+    let config = XlConfig::parse(text);
+    let name = config
+        .value("name")
+        .filter(|_| !text.contains('\0'))
+        .ok_or("it is neither a domain's XML nor a configuration for xl with a name")?;
+    let number = |key: &str, default: u64| {
+        config.value(key).map_or(Ok(default), |value| {
+            value.parse().map_err(|_| format!("{key} is '{value}', not a number"))
+        })
+    };
+    let memory_mib = number("memory", 32)?;
+    let mut guest = Guest {
+        hypervisor: Hypervisor::Xl,
+        name: name.to_owned(),
+        uuid: config.value("uuid").map(str::to_owned),
+        sizes: Sizes { memory_mib, max_memory_mib: number("maxmem", memory_mib)?, cpus: number("vcpus", 1)? },
+        disks: config.values("disk").into_iter().filter_map(disk).collect(),
+        ..Guest::default()
+    };
+    xl_requirements::read(&config, &mut guest);
+    Ok(guest)
+}
+
+pub(crate) fn resized(guest: &Guest, sizes: Sizes) -> String {
+    let values = [("memory", sizes.memory_mib), ("maxmem", sizes.max_memory_mib), ("vcpus", sizes.cpus)];
+    values
+        .iter()
+        .fold(XlConfig::parse(&guest.text), |config, (key, value)| config.with(key, &value.to_string()))
+        .into_text()
+}
+
+pub(crate) fn cloned(
+    guest: &Guest,
+    name: &str,
+    files: &[(String, String)],
+    identities: Identities,
+) -> String {
+    let config = XlConfig::parse(&guest.text);
+    let disks = list(config.values("disk").into_iter().map(|one| {
+        let copy = disk(one).and_then(|disk| files.iter().find(|(old, _)| *old == disk.source));
+        let written =
+            |old: &'_ str| if one.contains(old) { old.to_owned() } else { old.replacen("/dev/", "", 1) };
+        copy.map_or_else(|| one.to_owned(), |(old, new)| one.replacen(&written(old), new, 1))
+    }));
+    let cards = list((0..).zip(config.values("vif")).map(|(number, card)| {
+        let kept = card
+            .split(',')
+            .map(str::trim)
+            .filter(|part| !part.is_empty() && !part.starts_with("mac") && !part.starts_with("vifname"));
+        kept.fold(format!("mac={}", identities.mac(number)), |card, part| format!("{card},{part}"))
+    }));
+    config
+        .with("name", &quoted(name))
+        .with("uuid", &quoted(&identities.uuid()))
+        .with("disk", &disks)
+        .with("vif", &cards)
+        .into_text()
+}
+
+impl Guest {
+    /// This guest of xl with the disks of a running one, given as specifications. Those that are the same keep their wording.
+    pub fn with_xl_disks(&self, running: &[String]) -> Result<Self, String> {
+        let config = XlConfig::parse(&self.text);
+        let key = |one: &str| {
+            disk(one).map(|disk| (disk.target, disk.source.rsplit(':').next().map(str::to_owned)))
+        };
+        let own = config.values("disk");
+        let kept = |live: &String| {
+            own.iter()
+                .find(|one| key(one).is_some() && key(one) == key(live))
+                .map_or_else(|| live.clone(), |one| (*one).to_owned())
+        };
+        let empty_drives = own.iter().filter(|one| disk(one).is_none()).map(|one| (*one).to_owned());
+        let is_filled = |drive: &String| {
+            running.iter().filter_map(|one| disk(one)).any(|disk| drive.contains(&disk.target))
+        };
+        let disks = list(running.iter().map(kept).chain(empty_drives.filter(|drive| !is_filled(drive))));
+        Self::parse(&config.with("disk", &disks).into_text())
+    }
+}

@@ -1,0 +1,219 @@
+//! The parts of a disk on this host: its image, backing files and data file, or its device and those below it.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::{self, Read, Seek, SeekFrom};
+use std::os::unix::fs::{FileExt, FileTypeExt, MetadataExt};
+use std::path::{Path, PathBuf};
+
+use hafen_operations::hypervisor::Footprint;
+use ring::digest::{Context, SHA256};
+
+use super::real;
+
+const QCOW2: &[u8] = b"QFI\xfb";
+const FORMATS: [(&[u8], &str); 5] = [
+    (QCOW2, "qcow2"),
+    (b"KDMV", "VMDK image"),
+    (b"# Disk Desc", "VMDK image"),
+    (b"vhdxfile", "VHDX image"),
+    (b"<<< ", "VDI image"),
+];
+/// The type of the header extension that names a qcow2 image's data file.
+const DATA_FILE_EXTENSION: u32 = 0x4441_5441;
+/// The header and its extensions are in the first cluster. Images have them within this many bytes.
+const HEADER_BYTES: u64 = 4096;
+/// libvirt's own limit.
+const BASES_MAXIMUM: usize = 200;
+/// A copy is compared by this many samples of this size. That covers a file of 8 MiB whole.
+const SAMPLES: u64 = 128;
+const SAMPLE_BYTES: u64 = 64 << 10;
+/// Limit of the levels of devices below a disk.
+const DEVICE_LEVELS_MAXIMUM: usize = 8;
+
+fn header(path: &Path) -> io::Result<(File, Vec<u8>)> {
+    let (file, mut head) = (File::open(path)?, Vec::new());
+    (&file).take(HEADER_BYTES).read_to_end(&mut head)?;
+    Ok((file, head))
+}
+
+pub(super) fn format(path: &Path) -> io::Result<&'static str> {
+    let (_, head) = header(path)?;
+    Ok(FORMATS.iter().find(|(magic, _)| head.starts_with(magic)).map_or("raw", |(_, name)| name))
+}
+
+fn qcow2_header(image: &Path) -> Option<(File, Vec<u8>)> {
+    header(Some(image).filter(|image| image.is_file())?).ok().filter(|(_, head)| head.starts_with(QCOW2))
+}
+
+fn number(head: &[u8], at: usize) -> Option<u32> {
+    Some(u32::from_be_bytes(head.get(at..at.checked_add(4)?)?.try_into().ok()?))
+}
+
+/// The file that a name in an image's header stands for. A name with a protocol is no file.
+fn named_by(image: &Path, name: Vec<u8>) -> Option<PathBuf> {
+    let name = String::from_utf8(name).ok().filter(|name| name.starts_with('/') || !name.contains(':'))?;
+    let path = image.parent()?.join(name);
+    Some(fs::canonicalize(&path).unwrap_or(path))
+}
+
+/// The backing files under a qcow2 image, the nearest first. The last one may be missing.
+pub(super) fn bases(image: &Path) -> Vec<PathBuf> {
+    let base_of = |image: &PathBuf| {
+        let (file, head) = qcow2_header(image)?;
+        let at = u64::from(number(&head, 8)?) << 32 | u64::from(number(&head, 12)?);
+        // The format's own limit.
+        let mut name =
+            vec![0; Some(number(&head, 16)? as usize).filter(|length| (1..1024).contains(length))?];
+        file.read_exact_at(&mut name, at).ok()?;
+        named_by(image, name)
+    };
+    std::iter::successors(Some(image.to_owned()), base_of).skip(1).take(BASES_MAXIMUM).collect()
+}
+
+/// The file in which a qcow2 image keeps the guest's data, if that is not the image itself.
+pub(super) fn data_file(image: &Path) -> Option<PathBuf> {
+    let (_, head) = qcow2_header(image).filter(|(_, head)| number(head, 4) >= Some(3))?;
+    let mut at = number(&head, 100)? as usize;
+    loop {
+        let (kind, length) = (number(&head, at).filter(|kind| *kind != 0)?, number(&head, at + 4)? as usize);
+        if kind == DATA_FILE_EXTENSION {
+            return named_by(image, head.get(at + 8..at + 8 + length)?.to_vec());
+        }
+        at += 8 + length.next_multiple_of(8);
+    }
+}
+
+/// A digest of a file's size and of samples from all over it.
+pub(super) fn content_digest(path: &Path) -> io::Result<String> {
+    let mut file = File::open(path)?;
+    let (size, mut digest) = (file.seek(SeekFrom::End(0))?, Context::new(&SHA256));
+    for sample in 0..SAMPLES {
+        let mut bytes = Vec::new();
+        file.seek(SeekFrom::Start(size.saturating_sub(SAMPLE_BYTES) / (SAMPLES - 1) * sample))?;
+        (&file).take(SAMPLE_BYTES + SAMPLES).read_to_end(&mut bytes)?;
+        digest.update(&bytes);
+    }
+    Ok(digest.finish().as_ref().iter().fold(format!("{size} "), |text, byte| format!("{text}{byte:02x}")))
+}
+
+fn device_folder(number: u64) -> PathBuf {
+    format!("/sys/dev/block/{}:{}", rustix::fs::major(number), rustix::fs::minor(number)).into()
+}
+
+fn attribute(device: &Path, name: &str) -> String {
+    fs::read_to_string(device.join(name)).unwrap_or_default()
+}
+
+/// The id of a device, which is the same on all hosts. Where the kernel knows none, only the size tells devices apart.
+pub(super) fn device_identity(number: u64) -> String {
+    let device = device_folder(number);
+    let partition = attribute(&device, "partition");
+    let disk = device.join(if partition.is_empty() { "." } else { ".." });
+    let mut ids = ["dm/uuid", "wwid", "device/wwid", "serial"].into_iter().map(|id| attribute(&disk, id));
+    attribute(&device, "size") + &partition + &ids.find(|id| !id.trim().is_empty()).unwrap_or_default()
+}
+
+fn file_key(path: &Path) -> Option<String> {
+    let found = fs::metadata(path).ok()?;
+    Some(format!("file {} {}", found.dev(), found.ino()))
+}
+
+/// The names of a device that all its spellings and all paths to its LUN share.
+fn device_keys(device: &Path) -> impl Iterator<Item = String> {
+    let wwid = ["wwid", "device/wwid"]
+        .into_iter()
+        .map(|name| attribute(device, name))
+        .find(|id| !id.trim().is_empty());
+    let file = file_key(attribute(device, "loop/backing_file").trim().as_ref());
+    [
+        Some(format!("device {}", attribute(device, "dev").trim())),
+        wwid.map(|id| format!("wwid {}", id.trim())),
+        file,
+    ]
+    .into_iter()
+    .flatten()
+}
+
+/// The disk of a partition, or the devices that a mapped one is made of.
+fn devices_below(device: &Path) -> Vec<PathBuf> {
+    let parts = fs::read_dir(device.join("slaves")).into_iter().flatten().flatten().map(|entry| entry.path());
+    parts.chain(device.join("partition").exists().then(|| device.join(".."))).collect()
+}
+
+fn add_to_footprint(path: &Path, footprint: &mut Footprint) {
+    let Some(found) = fs::metadata(path).ok().filter(|found| found.file_type().is_block_device()) else {
+        return footprint.own.extend(file_key(path));
+    };
+    let mut level = vec![device_folder(found.rdev())];
+    footprint.own.extend(device_keys(&level[0]));
+    for _ in 0..DEVICE_LEVELS_MAXIMUM {
+        level = level.iter().flat_map(|device| devices_below(device)).collect();
+        footprint.below.extend(level.iter().flat_map(|device| device_keys(device)));
+    }
+}
+
+/// The files and devices that a disk's source occupies, whatever links, mounts or paths lead to it.
+pub(super) fn footprint(source: &str) -> Footprint {
+    let mut footprint = Footprint { own: BTreeSet::from([super::resolved(source)]), ..Footprint::default() };
+    let Ok(image) = real(source) else { return footprint };
+    std::iter::once(image.clone())
+        .chain(data_file(&image))
+        .for_each(|path| add_to_footprint(&path, &mut footprint));
+    let mut of_bases = Footprint::default();
+    for base in bases(&image) {
+        of_bases.own.insert(base.display().to_string());
+        std::iter::once(base.clone())
+            .chain(data_file(&base))
+            .for_each(|path| add_to_footprint(&path, &mut of_bases));
+    }
+    Footprint { bases: of_bases.own, ..footprint }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+
+    /// Writes the header of a qcow2 image.
+    pub(crate) fn qcow2(path: &Path, base: &str, data_file: &str) {
+        let mut head = vec![0; 1024];
+        let mut put = |at: usize, bytes: &[u8]| head[at..at + bytes.len()].copy_from_slice(bytes);
+        put(0, QCOW2);
+        for (at, value) in
+            [(4, 3), (12, 512), (16, base.len() as u32), (100, 104), (104, 0x6803_f857), (108, 3)]
+        {
+            put(at, &value.to_be_bytes());
+        }
+        if !data_file.is_empty() {
+            put(120, &[DATA_FILE_EXTENSION.to_be_bytes(), (data_file.len() as u32).to_be_bytes()].concat());
+            put(128, data_file.as_bytes());
+        }
+        put(512, base.as_bytes());
+        fs::write(path, head).expect("written");
+    }
+
+    #[test]
+    fn a_disk_is_the_same_under_any_name_and_includes_its_data_file() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = |name: &str| folder.path().join(name);
+        ["base", "data", "other"].iter().for_each(|name| fs::write(path(name), name).expect("written"));
+        fs::hard_link(path("data"), path("link")).expect("linked");
+        qcow2(&path("top"), "base", "data");
+        let [top, link, base, other] =
+            ["top", "link", "base", "other"].map(|name| footprint(&path(name).to_string_lossy()));
+        assert!(top.overlaps(&link) && !top.overlaps(&other) && !top.overlaps(&base));
+        assert!(!top.bases.is_disjoint(&base.own));
+    }
+
+    #[test]
+    fn a_copy_has_the_same_digest_and_a_changed_one_has_another() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        file.as_file().set_len(5 << 20).expect("sized");
+        let mut seen = BTreeSet::from([content_digest(file.path()).expect("read")]);
+        assert!(seen.contains(&content_digest(file.path()).expect("read")));
+        for at in [0, 3_000_001, (5 << 20) - 1] {
+            file.as_file().write_all_at(b"x", at).expect("written");
+            assert!(seen.insert(content_digest(file.path()).expect("read")), "{at}");
+        }
+    }
+}

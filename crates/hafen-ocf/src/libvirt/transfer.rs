@@ -1,0 +1,142 @@
+//! The transfer of a live migration, and when it has failed. Its limits follow the progress, since a large guest can need hours.
+
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use super::client::{self, Client, Domain, Job, Route};
+use super::guest::Guest;
+use super::parameters::Driver;
+use super::qemu;
+use super::wire::CallError;
+use crate::outcome::AgentError;
+
+/// A transfer that sends nothing for this long has failed.
+const STALL_LIMIT: Duration = Duration::from_secs(60);
+/// The same before the first byte. The target's QEMU may first allocate all of the guest's memory.
+const START_LIMIT: Duration = Duration::from_secs(600);
+/// The same while libvirtd does not report the progress.
+const SILENCE_LIMIT: Duration = Duration::from_secs(180);
+/// A transfer that has sent the guest's memory this often will not end. QEMU slows the guest down by 99 % well before.
+const ROUNDS_MAXIMUM: u64 = 30;
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+const HAND_OVER_INTERVAL: Duration = Duration::from_millis(250);
+/// libvirt reports no progress for Xen, whose transfer ends after five rounds. It gets this long at most.
+const XEN_LIMIT: Duration = Duration::from_secs(4 * 3600);
+
+/// The progress of a transfer, at times since its beginning.
+#[derive(Default)]
+struct Progress {
+    sent_bytes: u64,
+    advanced_at: Duration,
+    answered_at: Duration,
+}
+
+impl Progress {
+    /// Takes libvirtd's answer, if it gave one. Returns why the transfer has failed.
+    fn judge(&mut self, now: Duration, answer: Option<Job>) -> Option<String> {
+        let Some(job) = answer else {
+            return (now - self.answered_at >= SILENCE_LIMIT)
+                .then(|| format!("libvirtd has not answered for {} s", SILENCE_LIMIT.as_secs()));
+        };
+        self.answered_at = now;
+        if job.processed_bytes > self.sent_bytes {
+            (self.sent_bytes, self.advanced_at) = (job.processed_bytes, now);
+        }
+        if job.total_bytes > 0 && job.processed_bytes / job.total_bytes >= ROUNDS_MAXIMUM {
+            return Some(format!(
+                "the guest changes its memory faster than it is sent, {ROUNDS_MAXIMUM} times by now. Raise migration_downtime, or use a faster network"
+            ));
+        }
+        let limit = if self.sent_bytes == 0 { START_LIMIT } else { STALL_LIMIT };
+        (now - self.advanced_at >= limit).then(|| format!("nothing was sent for {} s", limit.as_secs()))
+    }
+}
+
+fn explain(guest: &Guest, error: CallError) -> String {
+    match error {
+        CallError::Silent => {
+            format!(
+                "it takes longer than the {} s that `op migrate_to timeout` allows",
+                guest.operation.timeout.as_secs()
+            )
+        }
+        CallError::Refused { code: client::ERROR_MIGRATE_UNSAFE, text } => {
+            format!("{text}. If all hosts do share its disks, set assume_shared_storage=true")
+        }
+        CallError::Refused { text, .. } if text.contains("connect to remote") => {
+            format!("{text}. `hafen check` tests the channel")
+        }
+        other => other.to_string(),
+    }
+}
+
+/// How a transfer has succeeded.
+#[derive(PartialEq, Eq)]
+pub(super) enum Ending {
+    /// libvirt's call has returned.
+    Returned,
+    /// libvirt has handed the guest over, and the source's QEMU is killed. Freeing its memory can take many seconds more, and the guest
+    /// would stay paused on the target for that long.
+    SourceKilled,
+}
+
+/// Migrates on one connection, and watches the progress on another.
+pub(super) fn run(guest: &Guest, domain: &Domain, route: Route) -> Result<Ending, AgentError> {
+    let is_xen = guest.parameters.driver == Driver::Xen;
+    let deadline = if is_xen { guest.deadline.at_most(XEN_LIMIT) } else { guest.deadline };
+    let ((done, result), mut sender, sent) = (mpsc::channel(), guest.connect(guest.soon())?, domain.clone());
+    // A log can end with an earlier migration if this run's start was not written to it.
+    let trusts_log = !is_xen && !qemu::has_migrated(&guest.identity);
+    thread::spawn(move || done.send(sender.until(deadline).migrate(&sent, &route)).ok());
+    let (began, mut asked_at, mut progress, mut watcher) =
+        (Instant::now(), Instant::now(), Progress::default(), None::<Client>);
+    loop {
+        let reason = match result.recv_timeout(HAND_OVER_INTERVAL) {
+            Ok(Ok(())) => return Ok(Ending::Returned),
+            Ok(Err(error)) => Some(explain(guest, error)),
+            Err(RecvTimeoutError::Disconnected) => Some(explain(guest, CallError::Silent)),
+            Err(RecvTimeoutError::Timeout)
+                if trusts_log && qemu::has_migrated(&guest.identity) && qemu::kill(&guest.identity) =>
+            {
+                return Ok(Ending::SourceKilled);
+            }
+            Err(RecvTimeoutError::Timeout) if is_xen || asked_at.elapsed() < PROGRESS_INTERVAL => None,
+            Err(RecvTimeoutError::Timeout) => {
+                asked_at = Instant::now();
+                watcher = watcher.or_else(|| guest.connect(guest.soon()).ok());
+                let answer = watcher.as_mut().and_then(|client| client.until(guest.soon()).job(domain).ok());
+                watcher = watcher.filter(|_| answer.is_some());
+                progress.judge(began.elapsed(), answer.map(Option::unwrap_or_default))
+            }
+        };
+        if let Some(reason) = reason {
+            return Err(AgentError::generic(reason));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// When a transfer of 100 GiB is given up within a day. `sent_mib` is libvirtd's answer at a second.
+    fn fails_at_s(sent_mib: impl Fn(u64) -> Option<u64>) -> Option<u64> {
+        let mut progress = Progress::default();
+        (5..86_400).step_by(5).find(|second| {
+            let job = sent_mib(*second).map(|mib| Job { total_bytes: 100 << 30, processed_bytes: mib << 20 });
+            progress.judge(Duration::from_secs(*second), job).is_some()
+        })
+    }
+
+    #[test]
+    fn a_transfer_fails_only_without_progress() {
+        assert_eq!(fails_at_s(Some), None, "slow");
+        assert_eq!(fails_at_s(|second| Some(second.saturating_sub(300))), None, "a slow start of the target");
+        assert_eq!(fails_at_s(|second| Some(second).filter(|_| second % 120 == 0)), None, "a busy libvirtd");
+        assert_eq!(fails_at_s(|second| Some(second.min(100))), Some(160), "stalled");
+        assert_eq!(fails_at_s(|_| Some(0)), Some(600), "never begun");
+        assert_eq!(fails_at_s(|second| Some(second).filter(|_| second <= 100)), Some(280), "libvirtd hangs");
+        assert_eq!(fails_at_s(|second| Some(second * 1024)), Some(3000), "it does not converge");
+    }
+}

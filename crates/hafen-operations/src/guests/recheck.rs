@@ -1,0 +1,209 @@
+//! Repeats the checks of an import for all VMs, since hosts, storage and running guests change afterwards.
+//!
+//! The results steer the cluster's own decisions: bans keep a failover off hosts where it would fail or use the wrong disk, and migration
+//! obstacles keep a running guest off a lesser CPU. A wrong ban keeps a VM down, so a host is banned only by comparison with a home on which
+//! everything is in order, and a ban for something missing is lifted as soon as the host has it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use hafen_cib::Cib;
+use hafen_domain::{Guest, Hypervisor, Need};
+use hafen_scheduler::obstacles::{MIGRATION_OBSTACLES, Obstacle};
+use hafen_scheduler::preview;
+use hafen_vm::{VirtualMachine, VmAgent, virtual_machines};
+
+use super::Prepared;
+use super::resource::{Ban, is_banned};
+use super::ties::{Answers, Fit, Shortfall, needs_of};
+use crate::cluster::now;
+use crate::hypervisor::{Found, INCOMPATIBLE_CPU};
+use crate::{Cluster, Failure, Transient, merged, reconfigured};
+
+/// Limit of the letters in the reason of an obstacle.
+const REASON_LETTERS_MAXIMUM: usize = 300;
+
+/// A VM with what is known of it.
+struct Subject {
+    vm: VirtualMachine,
+    definition: Guest,
+    /// Only such a VM gets bans. A file can differ between hosts.
+    is_stored: bool,
+    running: Option<(String, Found)>,
+}
+
+impl Subject {
+    fn live(&self) -> Option<&Guest> {
+        self.running.as_ref()?.1.live.as_ref()
+    }
+}
+
+impl Prepared {
+    fn subjects(&self) -> Vec<Subject> {
+        let subject = |vm: VirtualMachine| {
+            let stored = Guest::stored(&self.base, &vm.id).and_then(Result::ok);
+            let definition = stored.clone().or_else(|| self.hosts.file_of(&self.base, &vm).cloned())?;
+            // One that is migrating is checked afterwards.
+            let running = self.hosts.running(&definition.name).ok()?;
+            Some(Subject { vm, definition, is_stored: stored.is_some(), running })
+        };
+        virtual_machines(&self.base)
+            .into_iter()
+            .filter(|vm| vm.agent != VmAgent::HafenQemu)
+            .filter_map(subject)
+            .collect()
+    }
+
+    /// The comparison with the host that runs a VM, or else with the allowed host that most others agree with.
+    fn reference(&self, subject: &Subject, answers: &Answers) -> Option<Fit> {
+        let (id, needs) = (&subject.vm.id, &subject.definition.needs);
+        let configured = self.base.configured_nodes().map(|node| node.uname().to_owned());
+        let homes: Vec<String> = match &subject.running {
+            Some((host, _)) => vec![host.clone()],
+            None => configured.filter(|host| !is_banned(&self.base, id, host)).collect(),
+        };
+        let mut best: Option<Fit> = None;
+        for home in homes {
+            let fit = answers.fit(&self.base, needs, std::slice::from_ref(&home));
+            let fit = fit.filter(|fit| fit.home == home && !fit.unfit().contains(home.as_str()));
+            best = best.into_iter().chain(fit).min_by_key(|fit| fit.unfit().len());
+            if best.as_ref().is_some_and(|fit| fit.unfit().is_empty()) {
+                break;
+            }
+        }
+        best
+    }
+
+    fn update_bans(&mut self, subject: &Subject, answers: &Answers) {
+        let (id, definition) = (&subject.vm.id, &subject.definition);
+        let reference = self.reference(subject, answers);
+        let has_reference = reference.is_some();
+        let Some(fit) = reference.or_else(|| answers.fit(&self.base, &definition.needs, &[])) else { return };
+        let lacking = fit.unfit_by(|how| matches!(how, Shortfall::Lacks(_)));
+        let differing = fit.unfit_by(|how| matches!(how, Shortfall::Differs(_)));
+        for host in &self.hosts.all {
+            let name = host.name();
+            let lacks = lacking.contains(name) || !host.facts.hypervisors.contains(&definition.hypervisor);
+            let differs = has_reference && differing.contains(name);
+            if !lacks {
+                self.work.delete_id(&Ban::Lacking.id(id, name));
+            }
+            if has_reference && !lacks && !differs && !fit.partly_checked.contains(name) {
+                self.work.delete_id(&Ban::Unfit.id(id, name));
+            } else if has_reference && (lacks || differs) && !is_banned(&self.work, id, name) {
+                if differs { Ban::Unfit } else { Ban::Lacking }.add(&mut self.work, id, name);
+            }
+        }
+    }
+
+    fn obstacles(&self, subject: &Subject, answers: &Answers) -> Vec<Obstacle> {
+        let Some((home, found)) = subject.running.as_ref().filter(|_| subject.vm.allow_migrate) else {
+            return Vec::new();
+        };
+        let live = subject.live().unwrap_or(&subject.definition);
+        let Some(fit) = answers.fit(&self.base, &live.needs, std::slice::from_ref(home)) else {
+            return Vec::new();
+        };
+        let obstacle = |hosts: &[String], reason: String| Obstacle {
+            resource: subject.vm.id.clone(),
+            hosts: hosts.to_vec(),
+            reason: reason.chars().take(REASON_LETTERS_MAXIMUM).collect(),
+        };
+        if let Some(why) = self.why_immovable(live, &fit) {
+            let others =
+                self.base.configured_nodes().map(|node| node.uname().to_owned()).filter(|host| host != home);
+            return vec![obstacle(&others.collect::<Vec<_>>(), why)];
+        }
+        let mut all = Vec::from_iter(found.busy.clone().map(|why| obstacle(&[], why)));
+        for ((need, how), hosts) in fit.ties.iter().filter(|(_, hosts)| !hosts.contains(home)) {
+            let reason = format!("on {}, {} {}", hosts.join(", "), need.subject(), how.text());
+            if need.is_for_migration() || matches!(need, Need::Cpu(..)) && how.text() == INCOMPATIBLE_CPU {
+                all.push(obstacle(hosts, reason));
+            } else if !subject.definition.needs.contains(need) && hosts.len() + 1 == self.hosts.all.len() {
+                // Such as a CD that was inserted from a local folder. Ejecting it is better than a restart.
+                all.push(obstacle(&[], reason));
+            }
+        }
+        all
+    }
+}
+
+impl Cluster {
+    /// Checks all VMs on all hosts that answer, and updates their bans, their migration obstacles and the sizes. Returns whether a host
+    /// is banned for lacking something, which can change at any time.
+    pub fn recheck_guests(&mut self) -> Result<bool, Failure> {
+        let mut change = self.prepare()?;
+        let subjects = change.subjects();
+        let mut obstacles: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        for hypervisor in [Hypervisor::Kvm, Hypervisor::LibvirtXen, Hypervisor::Xl] {
+            let own: Vec<&Subject> =
+                subjects.iter().filter(|one| one.definition.hypervisor == hypervisor).collect();
+            if own.is_empty() {
+                continue;
+            }
+            let needs: BTreeSet<Need> =
+                own.iter().flat_map(|one| needs_of(&one.definition, one.live())).collect();
+            let answers = change.hosts.answers(hypervisor, &needs)?;
+            for subject in own {
+                if let Some((host, _)) = &subject.running {
+                    obstacles
+                        .entry(host)
+                        .or_default()
+                        .extend(change.obstacles(subject, &answers).iter().map(Obstacle::line));
+                }
+                if subject.is_stored {
+                    change.update_bans(subject, &answers);
+                }
+            }
+        }
+        for host in self
+            .running()?
+            .status()?
+            .hosts
+            .iter()
+            .filter(|host| change.hosts.all.iter().any(|one| one.name() == host.name))
+        {
+            let value = obstacles
+                .get(host.name.as_str())
+                .map(|lines| lines.join("\n"))
+                .filter(|text| !text.is_empty());
+            if value.as_ref() != host.attributes.get(MIGRATION_OBSTACLES) {
+                let (host, value) = (Some(host.name.as_str()), value.as_deref());
+                self.set_transient(&Transient {
+                    host,
+                    name: MIGRATION_OBSTACLES,
+                    value,
+                    ..Transient::default()
+                })?;
+            }
+        }
+        self.commit_if_harmless(&change.base, &change.work)?;
+        let has_lacking =
+            subjects.iter().any(|one| {
+                change.hosts.all.iter().any(|host| {
+                    change.work.document().by_id(&Ban::Lacking.id(&one.vm.id, host.name())).is_some()
+                })
+            });
+        let stored: Vec<_> = subjects
+            .iter()
+            .filter(|one| one.is_stored)
+            .map(|one| (one.vm.id.as_str(), &one.definition))
+            .collect();
+        change.work = change.base.clone();
+        change.update_sizes(&stored);
+        self.commit_if_harmless(&change.base, &change.work)?;
+        Ok(has_lacking)
+    }
+
+    /// Makes the changes from `base` to `work`, unless they would interrupt something.
+    pub(super) fn commit_if_harmless(&mut self, base: &Cib, work: &Cib) -> Result<(), Failure> {
+        if base == work {
+            return Ok(());
+        }
+        let (live, mut changed) = (self.cib(true)?, self.cib(false)?);
+        merged(base, work, &mut changed).map_err(Failure::Conflicts)?;
+        if preview(&live, &reconfigured(&live, &changed), now()).interrupts() {
+            return Ok(());
+        }
+        self.record(|cib| merged(base, work, cib).map_err(Failure::Conflicts))
+    }
+}

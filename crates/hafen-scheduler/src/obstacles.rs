@@ -1,0 +1,85 @@
+//! Obstacles to the live migration of a running VM, beyond its configuration: a target's lesser CPU, a snapshot.
+//!
+//! The cluster's checks publish these in an attribute of the VM's host. They restrict only moves of the running VM. A start after a
+//! failure is not affected.
+
+use crate::model::{Cluster, NodeIndex, ResourceId};
+
+/// The attribute: a line `RESOURCE HOST,HOST REASON` for each obstacle, with `-` for no hosts.
+pub const MIGRATION_OBSTACLES: &str = "#migration-obstacles";
+
+/// An obstacle to the live migration of a VM.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Obstacle {
+    /// The VM's resource.
+    pub resource: String,
+    /// The hosts that it can reach only by a shutdown and a start. Empty for an obstacle that passes, which is only reported.
+    pub hosts: Vec<String>,
+    /// A sentence without a full stop.
+    pub reason: String,
+}
+
+impl Obstacle {
+    /// The obstacles in the attribute's value.
+    pub fn parse(value: &str) -> impl Iterator<Item = Self> {
+        value.lines().filter_map(|line| {
+            let (resource, rest) = line.split_once(' ')?;
+            let (hosts, reason) = rest.split_once(' ')?;
+            let hosts = hosts.split(',').filter(|host| *host != "-").map(str::to_owned).collect();
+            Some(Self { resource: resource.to_owned(), hosts, reason: reason.to_owned() })
+        })
+    }
+
+    /// The obstacle as a line of the attribute.
+    #[must_use]
+    pub fn line(&self) -> String {
+        let hosts = if self.hosts.is_empty() { "-".to_owned() } else { self.hosts.join(",") };
+        format!("{} {hosts} {}", self.resource, self.reason.replace(char::is_control, " "))
+    }
+}
+
+impl Cluster<'_> {
+    /// The obstacles that the host of a healthy, running resource has for it.
+    pub(crate) fn migration_obstacles(&self, resource: ResourceId) -> Vec<Obstacle> {
+        let known = self.rsc(resource);
+        let [host] = known.running_on[..] else { return Vec::new() };
+        // A migration that has begun is completed.
+        if !known.allow_migrate || known.failed || known.migration_target.is_some() || self.node(host).unclean
+        {
+            return Vec::new();
+        }
+        let lines =
+            self.node(host).attributes.get(MIGRATION_OBSTACLES).into_iter().flat_map(|value| value.lines());
+        let own = lines.filter(|line| line.split(' ').next() == known.element.id());
+        own.flat_map(Obstacle::parse).collect()
+    }
+
+    /// Whether one of these obstacles rules out a live migration to a host.
+    pub(crate) fn is_obstructed(&self, obstacles: &[Obstacle], target: NodeIndex) -> bool {
+        obstacles.iter().any(|obstacle| obstacle.hosts.contains(&self.node(target).uname))
+    }
+
+    /// A warning for each planned move that an obstacle affects.
+    pub(crate) fn obstacle_warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for resource in self.resource_ids() {
+            let known = self.rsc(resource);
+            let Some(target) = known.placing.assigned_to.filter(|target| !known.running_on.contains(target))
+            else {
+                continue;
+            };
+            let (obstacles, to) = (self.migration_obstacles(resource), &self.node(target).uname);
+            let lasting = obstacles.iter().find(|one| one.hosts.contains(to));
+            warnings.extend(match (lasting, obstacles.iter().find(|one| one.hosts.is_empty())) {
+                (Some(Obstacle { resource, reason, .. }), _) => {
+                    Some(format!("{resource} moves to {to} by shutdown and start, because {reason}"))
+                }
+                (None, Some(Obstacle { resource, reason, .. })) => {
+                    Some(format!("{resource} cannot migrate now and stays where it is, because {reason}"))
+                }
+                (None, None) => None,
+            });
+        }
+        warnings
+    }
+}
