@@ -5,5 +5,6 @@ mod architecture;
 mod common;
 mod hygiene;
 mod json;
+mod packages;
 mod scripts;
 mod units;
