@@ -5,7 +5,7 @@
 
 use hafen_ownership::{Claims, Evidence};
 use hafen_protocol::handover::{Found, Step};
-use hafen_protocol::message::{HostStatus, OperationRecord, OperationResult};
+use hafen_protocol::message::{Execute, HostStatus, OperationRecord, OperationResult};
 
 use crate::history::{
     RC_DEGRADED, RC_DEGRADED_PROMOTED, RC_NOT_RUNNING, RC_PROMOTED, STATUS_CANCELLED, STATUS_DONE,
@@ -43,6 +43,18 @@ fn evidence(task: &str, interval_ms: u64, rc: i32, op_status: i32) -> Option<Evi
         ("monitor", _) => Some(Evidence::Inconclusive),
         _ => None,
     }
+}
+
+/// The migration that may have delivered a copy after this probe or stop ran. It must stay on record, so that the next plan looks again.
+pub(crate) fn later_arrival(status: &HostStatus, result: &OperationResult) -> Option<Execute> {
+    let order = &result.order;
+    let is_look = order.task == "monitor"
+        || (order.task.as_str(), result.rc, result.op_status) == ("stop", 0, STATUS_DONE);
+    status
+        .arriving
+        .get(&order.resource)
+        .filter(|_| is_look && order.place.is_none() && status.claims.is_stale(order))
+        .cloned()
 }
 
 /// Applies a result to the claims of the host or remote node that it is about.

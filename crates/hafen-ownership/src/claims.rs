@@ -125,6 +125,12 @@ impl Claims {
         self.in_flight.contains_key(resource)
     }
 
+    /// Whether a migration may have delivered a copy after this operation ran.
+    #[must_use]
+    pub fn is_stale(&self, operation: &impl Operation) -> bool {
+        self.position(operation).is_some_and(|at| self.in_flight[operation.resource()][at].is_stale)
+    }
+
     /// Whether nothing at all is recorded.
     #[must_use]
     pub fn is_empty(&self) -> bool {

@@ -13,6 +13,7 @@ use super::log::Cause;
 use super::operator::Word;
 use super::replicated::InOrder;
 use crate::api::{ConfigurationChanged, Output};
+use crate::claims;
 use crate::driver::{Matched, Outcome};
 use crate::events::{self, Loss};
 use crate::history;
@@ -214,6 +215,11 @@ impl Node {
         let result = later.as_ref().unwrap_or(result);
         let start_failure_is_fatal = self.start_failure_is_fatal();
         self.planner.refreshing.remove(&(from.host, result.order.resource.clone()));
+        let arrival = self
+            .replica
+            .hosts
+            .get(&from.host)
+            .and_then(|record| claims::later_arrival(&record.status, result));
         self.record_evidence(in_order, from.host, result);
         let is_for_history = !self.handover_result_delivered(in_order, position, result);
         let Some(record) = self.replica.change(in_order).hosts.get_mut(&from.host) else { return };
@@ -227,8 +233,13 @@ impl Node {
         });
         let consequence = is_for_history
             .then(|| history::record_result(&mut record.status, result, &uname, start_failure_is_fatal));
+        record
+            .status
+            .arriving
+            .extend(arrival.filter(|_| is_for_history).map(|order| (order.resource.clone(), order)));
         if consequence.as_ref().is_some_and(|consequence| consequence.changed) {
             self.remote_result_delivered(in_order, from.host, result);
+            self.replica.change(in_order).doubt_unconfirmed_copies(&result.order);
         }
         if from == self.me() {
             // Remembered first: what the executor may forget must be on record here.

@@ -38,6 +38,15 @@ fn starts(plan: &Plan, resource: &str) -> bool {
     plan.actions.iter().any(|action| operation(action) == Some((resource, "start")))
 }
 
+/// These actions, and all that they wait for.
+fn with_inputs(plan: &Plan, mut open: Vec<u32>) -> BTreeSet<u32> {
+    let mut all = BTreeSet::new();
+    while let Some(id) = open.pop() {
+        open.extend(plan.action(id).filter(|_| all.insert(id)).into_iter().flat_map(|action| &action.inputs));
+    }
+    all
+}
+
 impl Node {
     /// Whether nobody knows what runs on a node. A guest runs nothing without its machine.
     pub(super) fn is_doubted(&self, name: &str) -> bool {
@@ -100,6 +109,7 @@ impl Node {
             plan.actions.iter_mut().for_each(|action| action.inputs.retain(|input| !never(input)));
         }
         self.stop_silent_guests_at_once(plan);
+        self.await_all_stops_of_guests(plan);
         // A connection that waits for a failing fencing ends no doubt.
         let is_stuck = |name: &str| {
             fencings.iter().any(|(fenced, _)| fenced == name)
@@ -122,13 +132,7 @@ impl Node {
                 || fenced(action).is_some()
                 || probe_of(action).is_some() && action.inputs.is_empty()
         };
-        let mut open: Vec<u32> = plan.actions.iter().filter(is_first).map(|action| action.id).collect();
-        let mut kept = BTreeSet::new();
-        while let Some(id) = open.pop() {
-            open.extend(
-                plan.action(id).filter(|_| kept.insert(id)).into_iter().flat_map(|action| &action.inputs),
-            );
-        }
+        let kept = with_inputs(plan, plan.actions.iter().filter(is_first).map(|action| action.id).collect());
         plan.actions.retain(|action| kept.contains(&action.id));
     }
 
@@ -155,6 +159,30 @@ impl Node {
         for action in &mut plan.actions {
             let ActionKind::Resource { resource, task, .. } = &action.kind else { continue };
             action.inputs.retain(|input| task != "stop" || closings.get(input) != Some(&resource.id));
+        }
+    }
+
+    /// A guest node counts as fenced when its VM has stopped on every host that may have it. Pacemaker's rules wait for one of them.
+    fn await_all_stops_of_guests(&self, plan: &mut Plan) {
+        let fencings = plan.actions.iter().filter_map(|action| match &action.kind {
+            ActionKind::Pseudo { task, .. } if task == "stonith" => {
+                Some((action.id, self.replica.machine_of(&action.node.as_ref()?.uname)?))
+            }
+            _ => None,
+        });
+        for (fencing, machine) in fencings.collect::<Vec<_>>() {
+            let key = format!("{machine}_stop_0");
+            let is_stop = |action: &&Action| {
+                operation(action) == Some((machine, "stop"))
+                    || matches!(&action.kind, ActionKind::Pseudo { operation_key, .. } if *operation_key == key)
+            };
+            let mut stops: BTreeSet<u32> =
+                plan.actions.iter().filter(is_stop).map(|action| action.id).collect();
+            stops.retain(|stop| !with_inputs(plan, vec![*stop]).contains(&fencing));
+            if let Some(action) = plan.actions.iter_mut().find(|action| action.id == fencing) {
+                stops.retain(|stop| !action.inputs.contains(stop));
+                action.inputs.extend(stops);
+            }
         }
     }
 
@@ -281,9 +309,9 @@ impl Node {
         }
     }
 
-    /// The stop that ends a live migration leaves the guest running.
+    /// The stop that ends a live migration leaves the guest running, also where its target is lost.
     fn guest_is_off(&mut self, in_order: InOrder, machine: &str, wall_ms: u64) {
-        let guest = self.replica.guest_in(machine).filter(|_| !self.replica.may_be_active_here(machine));
+        let guest = self.replica.guest_in(machine).filter(|_| !self.replica.may_be_active(machine));
         if let Some(guest) = guest.map(str::to_owned) {
             self.replica.change(in_order).remote_is_off(&guest, None, wall_ms);
             self.local.mark_dirty();

@@ -227,7 +227,11 @@ impl Replica {
 
     /// The copies of a resource whose number is limited, and that limit: those that run, or of a promotable clone those that are
     /// promoted. Other clones have none.
-    fn limited_copies(&self, resource: &str, with_remotes: bool) -> (BTreeMap<HostId, Since>, usize) {
+    pub(super) fn limited_copies(
+        &self,
+        resource: &str,
+        with_remotes: bool,
+    ) -> (BTreeMap<HostId, Since>, usize) {
         let running = self.recorded_copies(resource, with_remotes, running_since);
         if running.len() < 2 || self.runs_once(resource) {
             return (running, 1);
@@ -264,7 +268,7 @@ impl Replica {
 
     /// Whether every resource is looked for on every host. Else what a host forgot might never be found again, and start a second
     /// time.
-    fn probes_always(&self) -> bool {
+    pub(super) fn probes_always(&self) -> bool {
         let confines = |location: Element<'_>| {
             location.attribute("resource-discovery").is_some_and(|discovery| discovery != "always")
         };

@@ -186,10 +186,9 @@ impl Replica {
         match (order.task.as_str(), result.rc, result.op_status) {
             (task @ ("start" | "migrate_from"), 0, 0) => {
                 let last = self.take_remote(name, |other| other != host && task == "start");
-                let remote = RemoteStatus {
-                    link,
-                    status: last.map(|last| history::inherited(last.status)).unwrap_or_default(),
-                };
+                let status = last.map(|last| history::inherited(last.status)).unwrap_or_default();
+                let remote =
+                    RemoteStatus { link, unconfirmed: status.resources.keys().cloned().collect(), status };
                 if let Some(record) = self.hosts.get_mut(&host) {
                     record.status.remotes.insert(name.clone(), remote);
                 }
@@ -207,6 +206,31 @@ impl Replica {
                 self.closed.insert(name.clone(), closed);
             }
             _ => {}
+        }
+    }
+
+    /// Has a remote node probed again where its history from an earlier session makes a copy too many. A host that is lost since may have
+    /// stopped that copy. Taking it for real would raise an alarm, and restart the healthy one. `order` has just had a result.
+    pub(crate) fn doubt_unconfirmed_copies(&mut self, order: &Execute) {
+        let remotes = self.hosts.values_mut().flat_map(|record| &mut record.status.remotes);
+        let mut doubted = Vec::new();
+        for (name, remote) in remotes {
+            if order.place.as_ref() == Some(name) {
+                remote.unconfirmed.remove(&order.resource);
+            }
+            let touched =
+                remote.unconfirmed.iter().filter(|id| order.resource == *name || order.resource == **id);
+            doubted.extend(touched.map(|id| (HostId::of_remote(name), id.clone())));
+        }
+        for (site, resource) in doubted {
+            let (running, allowed) = self.limited_copies(&resource, true);
+            if running.len() > allowed
+                && running.contains_key(&site)
+                && self.probes_always()
+                && let Some(place) = self.place_mut(site)
+            {
+                history::forget(place.status, &resource);
+            }
         }
     }
 
@@ -255,6 +279,14 @@ impl Replica {
         let all = told.iter().copied().flatten();
         let kept = all.filter(|(name, closed)| matches!(closed, Closed::Lost(_)) || is_empty(name));
         self.closed = kept.map(|(name, closed)| (name.clone(), closed.clone())).collect();
+        // A member may have closed a connection without quorum. Nobody else knows then what the node was last seen to run.
+        // Only the hellos may decide this: `closed` is not in a copy, so every member must get the same result.
+        let is_held = |name: &String| hellos.values().any(|hello| hello.status.remotes.contains_key(name));
+        for (name, closed) in hellos.values().filter_map(|hello| hello.closed.as_ref()).flatten() {
+            if matches!(closed, Closed::Lost(_)) && !is_held(name) {
+                self.closed.entry(name.clone()).or_insert_with(|| closed.clone());
+            }
+        }
         for closed in self.closed.values_mut() {
             if let Closed::Lost(last) = closed {
                 crate::claims::derive_missing(&mut last.status);

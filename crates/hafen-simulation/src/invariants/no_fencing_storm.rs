@@ -60,6 +60,11 @@ impl Causes {
         self.ended.get(id).copied()
     }
 
+    /// When the last successful fencing of a host ended.
+    pub fn last_success_us(&self, host: HostId) -> Option<u64> {
+        self.ended_us(&self.successes.get(&host)?.last()?.id)
+    }
+
     /// The device has fenced a host, and said so.
     pub fn succeeded(&mut self, host: HostId, asked: Asked, now_us: u64) {
         self.ended.insert(asked.id.clone(), now_us);

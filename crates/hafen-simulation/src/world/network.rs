@@ -191,6 +191,24 @@ impl World {
         true
     }
 
+    /// At most half of the daemons cannot confirm that a fenced host has stayed off. If it is still in their ring, because its watchdog
+    /// was disarmed, they wait for that watchdog once more.
+    fn count_doubt(&mut self, view: &View) {
+        if view.members.len() * 2 > self.hosts.len() {
+            return;
+        }
+        for host in self.hosts.values().filter(|host| host.daemon.is_none() && view.hosts.contains(&host.id))
+        {
+            if self.causes.last_success_us(host.id).is_some_and(|us| us > host.powered_us) {
+                self.causes.record(
+                    host.id,
+                    self.now_us,
+                    "too few daemons can confirm that it has stayed off",
+                );
+            }
+        }
+    }
+
     /// A member is told of a new view: whom it lost, and what that cuts short.
     fn view_delivered(&mut self, to: MemberId, view: &View) {
         let Some(daemon) = self.hosts.get(&to.host).and_then(|host| host.daemon.as_ref()) else { return };
@@ -209,6 +227,7 @@ impl World {
                 );
             }
         }
+        self.count_doubt(view);
         let Some(host) = self.hosts.get_mut(&to.host) else { return };
         if view.member_ids().any(|member| before.as_ref().is_none_or(|before| !before.contains(member))) {
             host.joined_us = self.now_us;
