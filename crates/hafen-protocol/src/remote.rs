@@ -73,7 +73,7 @@ pub struct RemoteStatus {
     pub link: Link,
     /// Histories and attributes.
     pub status: HostStatus,
-    /// The resources whose histories are from an earlier session, and have had no result since.
+    /// The resources whose histories are from an earlier session or view, and have had no result since.
     #[serde(default, skip_serializing_if = "std::collections::BTreeSet::is_empty")]
     pub unconfirmed: std::collections::BTreeSet<String>,
 }

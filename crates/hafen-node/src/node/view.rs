@@ -316,6 +316,7 @@ impl Node {
     pub(super) fn became_synchronised(&mut self, in_order: InOrder, position: u64) {
         self.replica.change(in_order).hear(&self.membership.present());
         self.replica.change(in_order).doubt_disputed_remotes();
+        self.replica.change(in_order).doubt_remote_histories();
         self.resume_waiting();
         self.local.mark_dirty();
         let said_failed = self.membership.failed_disks.contains_key(&self.me().host);

@@ -209,12 +209,25 @@ impl Replica {
         }
     }
 
-    /// Has a remote node probed again where its history from an earlier session makes a copy too many. A host that is lost since may have
-    /// stopped that copy. Taking it for real would raise an alarm, and restart the healthy one. `order` has just had a result.
-    pub(crate) fn doubt_unconfirmed_copies(&mut self, order: &Execute) {
-        let remotes = self.hosts.values_mut().flat_map(|record| &mut record.status.remotes);
+    /// A view begins. A member's record of a remote node may be from before another part of the cluster has used that node.
+    pub(crate) fn doubt_remote_histories(&mut self) {
+        let present = self
+            .hosts
+            .values_mut()
+            .filter(|record| matches!(record.state, HostState::Joining | HostState::Member));
         let mut doubted = Vec::new();
-        for (name, remote) in remotes {
+        for (name, remote) in present.flat_map(|record| &mut record.status.remotes) {
+            let active = remote.status.resources.iter().filter(|(_, history)| history::is_active(history));
+            remote.unconfirmed = active.map(|(id, _)| id.clone()).collect();
+            doubted.extend(remote.unconfirmed.iter().map(|id| (HostId::of_remote(name), id.clone())));
+        }
+        self.forget_excess_copies(doubted);
+    }
+
+    /// `order` has had a result. That confirms the history of its own site, and may contradict those of remote nodes.
+    pub(crate) fn doubt_unconfirmed_copies(&mut self, order: &Execute) {
+        let mut doubted = Vec::new();
+        for (name, remote) in self.hosts.values_mut().flat_map(|record| &mut record.status.remotes) {
             if order.place.as_ref() == Some(name) {
                 remote.unconfirmed.remove(&order.resource);
             }
@@ -222,6 +235,12 @@ impl Replica {
                 remote.unconfirmed.iter().filter(|id| order.resource == *name || order.resource == **id);
             doubted.extend(touched.map(|id| (HostId::of_remote(name), id.clone())));
         }
+        self.forget_excess_copies(doubted);
+    }
+
+    /// Has these resources probed again on their remote nodes, where they make a copy too many. Taking an outdated record for real would
+    /// raise an alarm, and restart the healthy copy.
+    fn forget_excess_copies(&mut self, doubted: Vec<(HostId, String)>) {
         for (site, resource) in doubted {
             let (running, allowed) = self.limited_copies(&resource, true);
             if running.len() > allowed
