@@ -5,9 +5,17 @@ use hafen_protocol::remote::STATUS_NOT_CONNECTED;
 
 use super::{forget_watches, is_active};
 
-/// Whether the node did not answer to an operation of the resource.
+/// Whether the node did not answer to an operation of the resource, and has not answered to a later one.
 pub(crate) fn went_unanswered(history: &ResourceHistory) -> bool {
-    history.operations.values().any(|record| record.op_status == STATUS_NOT_CONNECTED)
+    let records = || history.operations.values();
+    let answered =
+        records().filter(|record| record.interval_ms == 0 && record.op_status != STATUS_NOT_CONNECTED);
+    let last_answer = answered.map(|record| record.call_id).max();
+    // A recurring operation keeps its number through all of its results.
+    records().any(|record| {
+        record.op_status == STATUS_NOT_CONNECTED
+            && (record.interval_ms > 0 || Some(record.call_id) >= last_answer)
+    })
 }
 
 /// What a new session takes over from the last one: attributes, and the resources that run, without their monitors. A resource that is
