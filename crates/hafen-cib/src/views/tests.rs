@@ -90,7 +90,8 @@ fn operations_are_merged_and_have_defaults() {
     assert_eq!(monitor.option("on-fail"), Some("fence"));
     assert_eq!(monitor.option("record-pending"), Some("true"));
     assert!(monitor.is_enabled());
-    assert_eq!(vm.operation_timeout_ms("stop", 0), 33_000);
+    assert_eq!(vm.operation_timeout_ms("monitor", 0), 33_000);
+    assert_eq!(vm.operation_timeout_ms("stop", 0), 180_000, "a VM needs more than all other resources");
     assert_eq!(Cib::new().property_duration_ms("stonith-timeout"), 60_000);
 }
 
