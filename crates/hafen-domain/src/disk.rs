@@ -20,7 +20,7 @@ pub struct Disk {
     pub role: Role,
     /// Several guests are meant to write it.
     pub is_shareable: bool,
-    /// Where it is, if the hypervisor itself reaches it over the network.
+    /// Its address, if the hypervisor itself reaches it over the network.
     pub remote: Option<RemoteImage>,
 }
 

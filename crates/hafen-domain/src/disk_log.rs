@@ -1,4 +1,4 @@
-//! What a definition records about changes of its disks, so that no VM starts from an outdated file.
+//! A definition's record of changes of its disks, so that no VM starts from an outdated file.
 //!
 //! A block job ends by switching the domain to another file. The host can fail before the cluster has stored that. So the job is recorded
 //! when it begins, and a definition that still has the record does not start.

@@ -89,9 +89,9 @@ pub struct Guest {
     pub macs: Vec<String>,
     /// What it needs of a host.
     pub needs: BTreeSet<Need>,
-    /// What else it takes from its host. The hosts are not asked about that.
+    /// Its other needs, which are not checked on the hosts.
     pub unchecked: BTreeSet<String>,
-    /// What it occupies on its host, such as a port. Any two VMs can meet on a host, so no two may have the same.
+    /// Its exclusive resources on a host, such as a port. Any two VMs can meet on a host, so no two may have the same.
     pub claims: BTreeSet<String>,
     /// The records about changes of its disks.
     pub disk_log: DiskLog,
@@ -270,7 +270,7 @@ impl Guest {
         (!changes.is_empty()).then(|| changes.join(", "))
     }
 
-    /// What two different guests must not have in common. `overlap` compares two sources that a host has under paths.
+    /// A disk, address or id that two guests share and must not. `overlap` compares two sources that a host has under paths.
     pub fn clash(&self, other: &Self, overlap: impl Fn(&str, &str) -> bool) -> Option<String> {
         let is_same = |own: &Disk, theirs: &Disk| {
             (own.is_exclusive() || theirs.is_exclusive())

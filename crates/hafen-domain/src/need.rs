@@ -1,4 +1,4 @@
-//! What a guest needs of a host, and what to do where that is missing.
+//! A guest's requirements of a host, and the fix for each that is missing.
 
 use std::net::IpAddr;
 
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Guest;
 
-/// What a path is to a guest.
+/// The role of a path in a definition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Role {
     /// A disk that it writes.
@@ -176,7 +176,7 @@ impl Need {
     }
 }
 
-/// What the readers of definitions note about a guest.
+/// Methods by which the parsers of definitions record requirements.
 impl Guest {
     pub(crate) fn need_path(&mut self, role: Role, path: &str) {
         self.needs.insert(Need::Path(role, path.to_owned()));

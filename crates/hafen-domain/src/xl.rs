@@ -4,7 +4,7 @@ use hafen_vm::XlConfig;
 
 use crate::{Disk, Guest, Hypervisor, Identities, RemoteImage, Role, Sizes, xl_requirements};
 
-/// What old disk specifications put before a path.
+/// The prefixes of paths in old disk specifications.
 const DISK_PREFIXES: [&str; 10] =
     ["phy", "file", "tap", "tap2", "tapdisk", "aio", "raw", "qcow", "qcow2", "vhd"];
 

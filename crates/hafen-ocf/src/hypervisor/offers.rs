@@ -106,7 +106,7 @@ fn default_bridge() -> Result<Offer, String> {
     (is_routed || has_link(name)).then(Offer::default).ok_or_else(|| format!("({name}) {MISSING}"))
 }
 
-/// What libvirt can run on this platform, if it has that.
+/// libvirt's capabilities for this platform, if it has it.
 fn capabilities(kind: &str, arch: Option<&String>, machine: Option<&String>) -> Option<Document> {
     let mut words = vec!["domcapabilities", "--virttype", kind];
     words.extend(
@@ -136,7 +136,7 @@ fn unusable(error: io::Error) -> String {
     }
 }
 
-/// What tells a file or a device from another one under the same path: the hosts' marks in its folder, or the device's id.
+/// The identity of a file or device behind a path: the hosts' marks in its folder, or the device's id.
 fn place(path: &Path, marks: &[String]) -> io::Result<String> {
     let found = fs::metadata(path)?;
     Ok(match marked_folder(path) {

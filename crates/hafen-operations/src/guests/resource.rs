@@ -17,7 +17,7 @@ use crate::capacity::set_value;
 use crate::cluster::now;
 use crate::{Failure, reconfigured};
 
-/// What the previous release gave to all guests.
+/// The value that the previous release gave to all guests.
 const OLD_MIGRATION_TIMEOUT: &str = "1200s";
 
 /// The resource that mounts or activates a path, with the group or clone around it.

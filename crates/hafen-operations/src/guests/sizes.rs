@@ -12,7 +12,7 @@ use crate::hypervisor::Facts;
 pub(super) const HUGE_PAGES: &str = "hv_hugepages";
 /// The host attribute with the last measurement of memory and CPUs. A utilization that differs from it was set by hand, and stays.
 const MEASURED: &str = "hafen-measured";
-/// So many virtual CPUs may share one thread of a host.
+/// The number of virtual CPUs that may share one thread of a host.
 const CPUS_PER_THREAD: u64 = 4;
 /// A host's memory varies a little from boot to boot. A change below one part in so many is ignored.
 const TOLERANCE: u64 = 100;

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 /// A question, and the type of its answer where it has one.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum DiskQuestion {
-    /// What each of these sources occupies: `Vec<Footprint>`.
+    /// The files and devices behind each of these sources: `Vec<Footprint>`.
     Footprints(Vec<String>),
     /// The definition with the changes of the running domain's disks: `Followed`.
     Follow(Guest),
@@ -26,7 +26,7 @@ pub enum DiskQuestion {
     AwaitChanges,
 }
 
-/// What a disk occupies on a host. The keys mean nothing on another one.
+/// The files and devices behind a disk on one host. The keys mean nothing on another one.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Footprint {
     /// Its image and data file, or its device.

@@ -30,7 +30,7 @@ pub(crate) fn new_duplicates(before: &Cib, after: &Cib) -> Vec<String> {
     duplicates(after).into_iter().filter(|fault| !known.contains(fault)).collect()
 }
 
-/// What is wrong with a configuration's machines and sizes.
+/// The faults of a configuration's VMs and sizes.
 fn faults(cib: &Cib) -> Vec<String> {
     let mut all = pitfalls(cib).into_iter().map(|(what, fix)| format!("{what}. {fix}")).collect::<Vec<_>>();
     for id in virtual_machines(cib).into_iter().map(|vm| vm.id) {
