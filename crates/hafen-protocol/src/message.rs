@@ -154,6 +154,14 @@ pub enum Message {
         /// The recorded cause.
         cause: String,
     },
+    /// The coordinator's Corosync lists a host that may have joined in another part of the cluster. Sent only in a view whose members all
+    /// have the ownership ledger.
+    UnknownHost {
+        /// Its number.
+        host: HostId,
+        /// Its name.
+        uname: String,
+    },
     /// A fencing begins: all know who does it and why, so that none does it again.
     FenceStart(Box<FenceStart>),
     /// A fencing ended.

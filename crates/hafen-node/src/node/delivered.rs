@@ -83,6 +83,9 @@ impl Node {
             Message::DeclareUnclean { host, incarnation, cause } if by_coordinator => {
                 self.unclean_declared(in_order, host, incarnation, cause, position);
             }
+            Message::UnknownHost { host, uname } if by_coordinator => {
+                self.unknown_host_delivered(in_order, host, &uname, position)
+            }
             Message::FenceStart(start) if by_coordinator => self.fence_started(in_order, *start),
             Message::FenceResult(result) => self.fence_result_delivered(in_order, &result, position),
             Message::Leaving => self.member_leaves(in_order, from, position),
@@ -101,6 +104,7 @@ impl Node {
             | Message::Execute(_)
             | Message::Undamp { .. }
             | Message::DeclareUnclean { .. }
+            | Message::UnknownHost { .. }
             | Message::FenceStart(_) => {
                 let name = self.replica.uname(from.host);
                 self.log(events::stray_order(&name));

@@ -100,9 +100,8 @@ impl Node {
             self.planner.hold_back_until(attempt.not_before_ms);
             return false;
         }
-        let is_named = !boot.is_empty()
-            || self.replica.configured.contains_key(&target)
-            || self.replica.remote_name(target).is_some();
+        let is_named =
+            uname != target.to_string() || !boot.is_empty() || self.replica.configured.contains_key(&target);
         let choice = match is_named {
             true => self.choose_fencing(&uname, action),
             // It goes by its number so far, and a device may have an outlet of that number: another host's.

@@ -9,10 +9,12 @@ use hafen_protocol::message::{Change, HostChange, Lineage, Message};
 
 use super::Node;
 use super::advice::AdviceList;
+use super::log::Cause;
+use super::replicated::InOrder;
 use crate::edits;
-use crate::events;
+use crate::events::{self, Loss};
 use crate::membership::Phase;
-use crate::replica::HostState;
+use crate::replica::{HostRecord, HostState};
 
 /// How far the change of the configured hosts is that the coordinator makes now.
 #[derive(Debug, Default)]
@@ -21,6 +23,8 @@ pub(super) struct Hosts {
     said: bool,
     /// The place in the view of the last one that was applied.
     applied_at: Option<u64>,
+    /// Whether an unknown host was announced, and that has not been delivered yet.
+    announces: bool,
 }
 
 impl Node {
@@ -38,7 +42,34 @@ impl Node {
             let promised = self.store.promised_term();
             self.store.install_copy(self.replica.cib(), self.replica.lineage, promised, &hosts);
         }
+        self.doubt_new_hosts(&hosts);
         self.nodelist = Some(hosts);
+    }
+
+    /// Announces a listed host that may be running anything. Returns whether everything else waits for that.
+    pub(super) fn step_unknown_hosts(&mut self) -> bool {
+        let Some((host, uname)) = self.unknown_host() else { return false };
+        if !self.planner.hosts.announces {
+            let message = Message::UnknownHost { host, uname: uname.to_owned() };
+            self.planner.hosts.announces = self.multicast(&message);
+        }
+        true
+    }
+
+    /// From now on that host counts like any other that was not seen since the cluster started.
+    pub(super) fn unknown_host_delivered(
+        &mut self,
+        in_order: InOrder,
+        host: HostId,
+        uname: &str,
+        position: u64,
+    ) {
+        self.planner.hosts.announces = false;
+        let state = if self.membership.in_ring(host) { HostState::DaemonLost } else { HostState::Unseen };
+        let record = HostRecord { outdated: true, ..HostRecord::new(uname, state) };
+        self.replica.change(in_order).hosts.entry(host).or_insert(record);
+        let event = self.log_loss(uname, &Loss::Unclean, "it may have joined while this host was away");
+        self.request_replan(position, Cause::of_event(format!("{uname} may have joined"), event));
     }
 
     /// What the configured hosts are to become: the engine's list, or the settings' where the engine has none.
@@ -91,7 +122,7 @@ impl Node {
 
     /// Whether such a change is not on enough disks yet.
     pub(super) fn own_change_is_open(&self) -> bool {
-        let Hosts { said, applied_at } = self.planner.hosts;
+        let Hosts { said, applied_at, .. } = self.planner.hosts;
         said || applied_at.is_some_and(|position| !self.is_committed(position, false))
     }
 
@@ -105,8 +136,9 @@ impl Node {
         if let Some((&host, uname)) = joins {
             return Some(HostChange::Join { host, uname: uname.clone() });
         }
-        let removed =
-            configured.keys().find(|host| !wanted.contains_key(host) && self.may_be_removed(**host));
+        let absent = self.replica.hosts.iter().filter(|(_, record)| !record.is_present());
+        let mut known = configured.keys().chain(absent.map(|(host, _)| host));
+        let removed = known.find(|host| !wanted.contains_key(host) && self.may_be_removed(**host));
         removed.map(|&host| HostChange::Remove { host })
     }
 

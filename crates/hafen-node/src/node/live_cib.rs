@@ -116,8 +116,8 @@ impl Node {
     }
 
     fn with_known_hosts(&self, mut cib: Cib) -> Cib {
-        let known = |state: &HostState| !matches!(state, HostState::Unseen | HostState::Down { .. });
-        let records = self.replica.hosts.iter().filter(|(_, record)| known(&record.state));
+        let records =
+            self.replica.hosts.iter().filter(|(_, record)| !matches!(record.state, HostState::Down { .. }));
         let hosts = records.map(|(&host, record)| (host, record.uname.clone())).collect();
         crate::edits::ensure_nodes(&mut cib, &hosts);
         self.strangers().iter().for_each(|(id, _)| crate::edits::drop_node(&mut cib, id));

@@ -26,6 +26,9 @@ impl Node {
         if !self.is_coordinator() || self.quorum.quorate().is_none() {
             return;
         }
+        if self.step_unknown_hosts() {
+            return;
+        }
         self.step_term();
         self.step_hosts();
         self.step_lost_daemons();
@@ -232,7 +235,7 @@ impl Node {
 
     /// When the coordinator must be woken.
     pub(super) fn plan_timeout(&self) -> Option<u64> {
-        if !self.is_coordinator() || self.quorum.quorate().is_none() {
+        if !self.is_coordinator() || self.quorum.quorate().is_none() || self.unknown_host().is_some() {
             return None;
         }
         let planner = &self.planner;

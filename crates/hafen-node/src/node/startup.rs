@@ -58,7 +58,8 @@ impl Node {
             let state = self.replica.hosts.get(host).map(|record| &record.state);
             matches!(state, Some(HostState::Member | HostState::Down { .. }))
         };
-        let all_here = self.replica.configured.keys().all(is_here);
+        let all_here = self.replica.configured.keys().all(is_here)
+            && self.replica.hosts.values().all(|record| record.state != HostState::Unseen);
         let waited = self.now.monotonic_ms >= since.saturating_add(self.startup_wait_ms());
         if (all_here || waited && !self.awaits_unheard()) && !self.planner.started_said {
             self.planner.started_said = self.multicast(&Message::Started);

@@ -317,6 +317,7 @@ impl Node {
         self.replica.change(in_order).hear(&self.membership.present());
         self.replica.change(in_order).doubt_disputed_remotes();
         self.replica.change(in_order).doubt_remote_histories();
+        self.drop_settled_doubts();
         self.resume_waiting();
         self.local.mark_dirty();
         let said_failed = self.membership.failed_disks.contains_key(&self.me().host);

@@ -6,8 +6,10 @@
 //!
 //! The same holds for one that joins a part without a majority of the daemons, until that part has fenced its lost hosts. A quorum device
 //! can vote for two parts in turn, and tells neither of the other. Each would fence only the hosts that it knows to be on.
+//!
+//! Likewise only a witness knows that a host which is new in Corosync's list has run nothing yet.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_protocol::{HostId, View};
 
@@ -24,6 +26,8 @@ pub(super) struct Witness {
     quorate_at: Option<u64>,
     /// Hosts of which it heard an operator say that they are off, and that it has not met since.
     pub(super) confirmed_off: BTreeSet<HostId>,
+    /// Hosts that came into Corosync's list while this daemon was no witness, and of which its state says nothing.
+    unknown: BTreeMap<HostId, String>,
 }
 
 impl Witness {
@@ -42,8 +46,8 @@ impl Node {
 
     /// Whether no other part of the cluster can start anything now without fencing this host.
     pub(super) fn witnesses_now(&self) -> bool {
-        let is_known =
-            || self.is_witness() || self.majority_is_here() || self.replica.lost_hosts().next().is_none();
+        let none_is_lost = || self.replica.lost_hosts().next().is_none() && self.unknown_host().is_none();
+        let is_known = || self.is_witness() || self.majority_is_here() || none_is_lost();
         self.membership.phase == Phase::Synchronised && self.quorate() && is_known()
     }
 
@@ -55,6 +59,36 @@ impl Node {
         off.map(|(&host, _)| host)
             .filter(|host| is_witness || self.witness.confirmed_off.contains(host))
             .collect()
+    }
+
+    /// Corosync has a new list of hosts. Another part of the cluster may have had it earlier.
+    pub(super) fn doubt_new_hosts(&mut self, listed: &BTreeMap<HostId, String>) {
+        self.witness.unknown.retain(|host, _| listed.contains_key(host));
+        if self.is_witness() {
+            return;
+        }
+        let is_new = |host: &HostId| {
+            self.nodelist.as_ref().is_none_or(|before| !before.contains_key(host))
+                && !self.replica.hosts.contains_key(host)
+        };
+        let new = listed.iter().filter(|(host, _)| is_new(host)).map(|(&host, uname)| (host, uname.clone()));
+        self.witness.unknown.extend(new.collect::<Vec<_>>());
+    }
+
+    /// A view has begun. A majority with a member that has had quorum knows of every host that has joined.
+    pub(super) fn drop_settled_doubts(&mut self) {
+        let others = self.membership.hellos.iter().filter(|(member, _)| **member != self.me());
+        if self.majority_is_here() && others.clone().any(|(_, hello)| hello.quorate_ring > 0) {
+            self.witness.unknown.clear();
+        }
+        self.witness.unknown.retain(|host, _| !self.replica.hosts.contains_key(host));
+    }
+
+    /// A listed host that may be running anything, and that the other members have yet to be told of.
+    pub(super) fn unknown_host(&self) -> Option<(HostId, &str)> {
+        let (&host, uname) =
+            self.witness.unknown.iter().find(|(host, _)| !self.replica.hosts.contains_key(host))?;
+        self.all_have_ledger().then_some((host, uname))
     }
 
     /// The daemons of a new view are not off. Those that nobody witnessed to be off until now may run anything.

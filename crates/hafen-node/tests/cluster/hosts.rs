@@ -1,7 +1,7 @@
 //! Hosts that join and hosts that are removed.
 
-use hafen_protocol::HostId;
-use hafen_protocol::sequencer;
+use hafen_protocol::client::Request;
+use hafen_protocol::{Delivery, HostId, sequencer};
 
 use crate::world::World;
 use crate::{EMPTY, MACHINES, all_synchronised, settled};
@@ -62,6 +62,60 @@ fn a_host_that_was_never_here_is_not_fenced_when_it_is_added() {
     world.until("four are configured", |world| configured(world, 3).len() == 4 && settled(world, 1));
     world.pass(30_000);
     assert!(!world.events.iter().any(|event| event.kind == "fence-start"), "{}", world.story());
+}
+
+#[test]
+fn nothing_starts_that_may_run_on_a_host_that_joined_while_this_one_was_off() {
+    let there =
+        r#"<constraints><rsc_location id="there" rsc="vm1" node="host4" score="INFINITY"/></constraints>"#;
+    let mut world = World::dark(3, &MACHINES.replace("<constraints/>", there), |bus| bus.two_node = true);
+    (1..=3).for_each(|host| world.boot(HostId(host)));
+    world.until("three", |world| settled(world, 1));
+    world.power_off(HostId(3));
+    world.pass(10_000);
+    world.list_hosts(&[1, 2, 3, 4]);
+    world.boot(HostId(4));
+    world.until("vm1 runs on host4", |world| settled(world, 1) && world.running_on("vm1") == [4]);
+    // Of two hosts each has quorum alone.
+    world.fencing_fails = true;
+    world.list_hosts(&[3, 4]);
+    (1..=2).for_each(|host| world.power_off(HostId(host)));
+    world.sequencer(sequencer::Input::Cut(HostId(3), HostId(4)));
+    world.boot(HostId(3));
+    let confirm = |world: &mut World, host: &str| {
+        world.pass(5_000);
+        world.ask(3, Request::ConfirmOff { host: host.into(), origin: "a test".into() });
+    };
+    ["host1", "host2"].into_iter().for_each(|host| confirm(&mut world, host));
+    world.pass(60_000);
+    assert_eq!(world.running_on("vm1"), [4], "{}", world.story());
+    world.power_off(HostId(4));
+    confirm(&mut world, "host4");
+    world.until("vm1 runs on host3", |world| world.running_on("vm1") == [3]);
+}
+
+#[test]
+fn a_host_that_was_removed_is_not_fenced_by_a_member_with_an_old_list() {
+    let mut world = World::dark(4, MACHINES, |_| ());
+    (1..=4).for_each(|host| world.boot(HostId(host)));
+    world.until("four", |world| settled(world, 1));
+    world.power_off(HostId(4));
+    world.ask(1, Request::ConfirmOff { host: "host4".into(), origin: "a test".into() });
+    world.list_hosts(&[1, 2, 3]);
+    world.pass(5_000);
+    world.ask(1, Request::ConfirmOff { host: "host4".into(), origin: "a test".into() });
+    world.until("it is removed", |world| configured(world, 2) == [1, 2, 3] && settled(world, 1));
+    world.kill_daemon(HostId(2));
+    let member = world.start_daemon_without_bus(HostId(2));
+    let old = (1..=4).map(|host| (HostId(host), format!("host{host}"))).collect();
+    world.input(HostId(2), hafen_node::Input::Bus(Delivery::Hosts(old)));
+    world.sequencer(sequencer::Input::ProcessJoin(member));
+    world.until("it is back", |world| all_synchronised(world, &[1, 2, 3]));
+    world.events.clear();
+    world.kill_daemon(HostId(1));
+    world.pass(5_000);
+    assert!(world.node(2).is_coordinator());
+    assert!(!world.story().contains("host4 is unclean"), "{}", world.story());
 }
 
 #[test]
