@@ -36,10 +36,14 @@ pub(crate) fn main() -> i32 {
     }
 }
 
+/// How long an order tries to reach its node.
+fn connect_limit(order: &Execute) -> Duration {
+    let limit_ms = order.meta.get(PATIENCE).and_then(|ms| ms.parse().ok());
+    Duration::from_millis(limit_ms.unwrap_or(order.timeout_ms).min(order.timeout_ms))
+}
+
 fn connection(link: &Link, order: &Execute) -> Result<(), AgentError> {
     let (node, session) = (&order.resource, link.session.clone());
-    let patience_ms = order.meta.get(PATIENCE).and_then(|ms| ms.parse().ok()).unwrap_or(order.timeout_ms);
-    let patience = Duration::from_millis(patience_ms);
     let asked = match order.task.as_str() {
         "start" | "migrate_from" => Call::Connect { session },
         "monitor" => Call::Check { session },
@@ -56,7 +60,7 @@ fn connection(link: &Link, order: &Execute) -> Result<(), AgentError> {
         // The target takes the session over.
         _ => return Ok(()),
     };
-    match call(node, link, &asked, patience, Duration::ZERO).map_err(AgentError::generic)? {
+    match call(node, link, &asked, connect_limit(order), Duration::ZERO).map_err(AgentError::generic)? {
         Answer::Done => Ok(()),
         _ => Err(AgentError::new(OcfCode::NotRunning, disowned(node))),
     }
@@ -80,13 +84,14 @@ fn run(node: &str, link: &Link, mut order: Execute) -> i32 {
         // Each run of a recurring one is an operation of its own there.
         order.transition_key += &format!("/{}/{}", std::process::id(), hafen_setup::clock::wall_ms());
     }
+    let limit = connect_limit(&order);
+    let margin = Duration::from_millis(order.timeout_ms).saturating_sub(limit) + ANSWER_MARGIN;
     order.meta.retain(|name, _| !name.starts_with("hafen_"));
-    let patience = Duration::from_millis(order.timeout_ms);
     let asked = Call::Run {
         session: link.session.clone(),
         order: Box::new(Execute { place: None, interval_ms: 0, ..order }),
     };
-    let (rc, op_status, reason) = match call(node, link, &asked, patience, ANSWER_MARGIN) {
+    let (rc, op_status, reason) = match call(node, link, &asked, limit, margin) {
         Ok(Answer::Ended { rc, op_status, reason, output }) => {
             eprintln!("{output}");
             (rc, op_status, reason)

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use hafen_cib::views::{Resource, ResourceKind};
 use hafen_cib::{Cib, Element};
-use hafen_ownership::{Claim, Role};
+use hafen_ownership::Role;
 
 use super::Node;
 use super::log::Cause;
@@ -90,10 +90,10 @@ impl Node {
             return;
         }
         let is_lost =
-            |record: &&HostRecord| matches!(record.state, HostState::Unclean { .. } | HostState::DaemonLost);
+            |record: &HostRecord| matches!(record.state, HostState::Unclean { .. } | HostState::DaemonLost);
         let is_here = |id: &&str| {
             let mut present = self.replica.hosts.values().filter(|record| record.state == HostState::Member);
-            present.any(|record| record.status.claims.claim(id, Role::Started) > Claim::Incoming)
+            present.any(|record| record.status.claims.claim(id, Role::Started).is_raised())
         };
         let tops = self.replica.cib().top_resources().filter(|one| one.kind() != ResourceKind::Clone);
         let affected: BTreeSet<&str> = tops
@@ -101,16 +101,19 @@ impl Node {
                 std::iter::once(top).chain(top.children()).map(Resource::id).skip_while(|id| !is_here(id))
             })
             .collect();
-        let lost: BTreeSet<&str> =
-            self.replica.hosts.values().filter(is_lost).map(|record| record.uname.as_str()).collect();
-        let states = cib
-            .node_states()
-            .filter(|state| state.attribute("uname").is_some_and(|name| lost.contains(name)));
-        let histories = states.flat_map(Element::descendants).filter(|one| one.name() == "lrm_resource");
-        let hidden: Vec<_> = histories
-            .filter(|one| one.id().is_some_and(|id| affected.contains(id)))
-            .map(Element::node)
-            .collect();
+        // Without the source's record of a migration, the target's last probe would count. So it is probed again.
+        let is_hidden = |record: &HostRecord, id: &str| {
+            let source = record.status.arriving.get(id).and_then(|order| self.replica.hosts.get(&order.host));
+            affected.contains(id) && source.into_iter().chain([record]).any(is_lost)
+        };
+        let mut hidden = Vec::new();
+        for state in cib.node_states() {
+            let host = state.attribute("uname").and_then(|name| self.replica.host_by_name(name));
+            let Some(record) = host.and_then(|host| self.replica.hosts.get(&host)) else { continue };
+            let histories = state.descendants().filter(|one| one.name() == "lrm_resource");
+            let histories = histories.filter(|one| one.id().is_some_and(|id| is_hidden(record, id)));
+            hidden.extend(histories.map(Element::node));
+        }
         hidden.into_iter().for_each(|node| cib.document_mut().remove(node));
     }
 

@@ -19,6 +19,8 @@ use crate::testing::Mistake;
 const RECONNECT_PAUSE_MS: u64 = 30_000;
 /// How long a connection to a node that runs nothing is tried, in milliseconds. The next plan waits for that.
 const RECONNECT_PATIENCE_MS: u64 = 2_000;
+/// How long a guest is called without quorum until it counts as silent, in milliseconds. The stop of its VM waits for that.
+const GUEST_CALL_WITHOUT_QUORUM_MS: u64 = 10_000;
 /// A node that may run something is fenced when so many hosts have failed to connect to it.
 const HOSTS_THAT_TRY: usize = 2;
 
@@ -101,15 +103,11 @@ impl Node {
                 .find(|(name, _)| Some(name.as_str()) == started && managed.contains(name.as_str()));
             action.inputs.extend(before.map(|(_, fencing)| *fencing));
         }
-        if plan.stops_all && !self.may_hand_over() {
-            // Without quorum no such node is fenced, and no stop may wait for that.
-            let never = |input: &u32| {
-                fencings.iter().any(|(name, id)| id == input && managed.contains(name.as_str()))
-            };
-            plan.actions.iter_mut().for_each(|action| action.inputs.retain(|input| !never(input)));
-        }
         self.stop_silent_guests_at_once(plan);
         self.await_all_stops_of_guests(plan);
+        if plan.stops_all && !self.may_hand_over() {
+            self.stop_around_silent_nodes(plan, &managed);
+        }
         // A connection that waits for a failing fencing ends no doubt.
         let is_stuck = |name: &str| {
             fencings.iter().any(|(fenced, _)| fenced == name)
@@ -134,6 +132,24 @@ impl Node {
         };
         let kept = with_inputs(plan, plan.actions.iter().filter(is_first).map(|action| action.id).collect());
         plan.actions.retain(|action| kept.contains(&action.id));
+    }
+
+    /// Without quorum no remote node is fenced, and no stop waits for one that does not answer. The order of the other actions stays.
+    fn stop_around_silent_nodes(&self, plan: &mut Plan, managed: &BTreeSet<&str>) {
+        let is_skipped = |action: &&Action| match fenced(action) {
+            Some(name) => managed.contains(name),
+            None => operation(action).is_some() && self.need_not_end(action),
+        };
+        let skipped: BTreeMap<u32, Vec<u32>> =
+            plan.actions.iter().filter(is_skipped).map(|action| (action.id, action.inputs.clone())).collect();
+        for action in plan.actions.iter_mut().filter(|action| !skipped.contains_key(&action.id)) {
+            let (mut open, mut seen) = (std::mem::take(&mut action.inputs), BTreeSet::new());
+            while let Some(input) = open.pop() {
+                open.extend(skipped.get(&input).filter(|_| !seen.contains(&input)).into_iter().flatten());
+                seen.insert(input);
+            }
+            action.inputs.extend(seen.into_iter().filter(|input| !skipped.contains_key(input)));
+        }
     }
 
     /// The VM of a guest node that has failed or does not answer stops without waiting for the connection's stop, which a hanging monitor holds up.
@@ -216,7 +232,11 @@ impl Node {
                 return Err(format!("no host is connected to {place}"));
             };
             order.host = host;
+            let is_guest = self.replica.machine_of(place).is_some();
             remote.link.clone().write(order);
+            if is_guest && plan.stops_all && !self.may_hand_over() {
+                order.meta.insert(PATIENCE.to_owned(), GUEST_CALL_WITHOUT_QUORUM_MS.to_string());
+            }
         } else if order.is_of_connection() {
             let name = order.resource.clone();
             match order.task.as_str() {

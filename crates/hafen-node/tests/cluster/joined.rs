@@ -176,14 +176,35 @@ fn a_host_without_quorum_stops_a_silent_guest_without_waiting_for_each_call() {
         <operations><op id="slow-s" name="stop" interval="0" timeout="10min"/></operations></primitive>"#;
     let mut world = with(&format!("{GUEST}{slow}"));
     let xml = r#"<rsc_location id="slow-there" rsc="slow" node="far" score="INFINITY"/>"#.to_owned();
-    change(&mut world, vec![Edit::Create { section: "constraints".into(), xml }]);
-    world.until("both run there", |world| world.agents.on_remotes.contains("slow@far"));
+    let vm1_leaves = Edit::Delete { id: "vm1".into(), missing_ok: false };
+    let unplaced = Edit::Delete { id: "there".into(), missing_ok: false };
+    change(&mut world, vec![Edit::Create { section: "constraints".into(), xml }, unplaced, vm1_leaves]);
+    world.until("it runs there alone", |world| world.agents.on_remotes.iter().eq(["slow@far"]));
     let cut = running_on(&world, "machine")[0];
     world.agents.remotes_are_silent = true;
     world.fencing_hangs = true;
     world.sequencer(Input::Isolate(HostId(cut)));
     world.pass(60_000);
     assert!(!world.runs(cut, "machine"), "{}", world.story());
+}
+
+#[test]
+fn without_quorum_no_stop_waits_for_the_connection_to_a_lost_node() {
+    let mut world = with(REMOTE);
+    let cut = running_on(&world, "far")[0];
+    let constraints = [
+        format!(r#"<rsc_location id="beside" rsc="vm2" node="host{cut}" score="INFINITY"/>"#),
+        r#"<rsc_order id="after" first="vm2" then="far"/>"#.to_owned(),
+    ];
+    change(&mut world, constraints.map(|xml| Edit::Create { section: "constraints".into(), xml }).into());
+    world.until("all have moved", |world| {
+        settled(world, 1) && world.runs(cut, "vm2") && world.runs(cut, "far")
+    });
+    world.agents.remotes_are_silent = true;
+    world.agents.slow.insert(("far".into(), "stop".into()), 60_000);
+    (1..=3).filter(|host| *host != cut).for_each(|host| world.power_off(HostId(host)));
+    world.pass(50_000);
+    assert!(!world.runs(cut, "vm2"), "{}", world.story());
 }
 
 #[test]

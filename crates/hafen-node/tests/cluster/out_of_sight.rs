@@ -142,6 +142,28 @@ fn the_target_of_a_migration_is_asked_again_when_its_source_is_fenced() {
 }
 
 #[test]
+fn without_quorum_a_vm_that_has_arrived_stops_although_the_source_has_no_daemon() {
+    let mut world = cluster(5);
+    world.agents.slow.insert(("vm1".into(), "migrate_to".into()), 10_000);
+    let edits = vec![Edit::Delete { id: "first".to_owned(), missing_ok: false }];
+    world
+        .ask(2, Request::Change { edits, without_quorum: false, origin: "a test".to_owned(), written: None });
+    world.until("it is on its way", |world| world.ran.iter().any(|(_, task, _)| task == "migrate_to"));
+    world.kill_daemon(HostId(1));
+    world.pass(11_000);
+    world.appears(3, "vm1");
+    [2, 4, 5].into_iter().for_each(|host| world.power_off(HostId(host)));
+    world.pass(5_000);
+    world.start_daemon(HostId(1));
+    world.pass(1_000);
+    world.kill_daemon(HostId(1));
+    assert!(world.runs(3, "vm1"));
+    // Less than the time after which host1 would count as unclean.
+    world.pass(18_000);
+    assert!(!world.runs(3, "vm1"), "{}", world.story());
+}
+
+#[test]
 fn a_coordinator_that_has_just_booted_stops_what_others_run_without_quorum() {
     let mut world = cluster(5);
     world.agents.fail(1, "vm1", "start", 1);

@@ -19,7 +19,7 @@ pub(crate) struct Agents {
     fails: BTreeMap<(u32, String, String), i32>,
     /// What runs on remote nodes, as `RESOURCE@NODE`.
     pub(crate) on_remotes: BTreeSet<String>,
-    /// Remote nodes answer no operation: each call ends at its timeout.
+    /// Remote nodes answer no operation: each call ends when it has been tried long enough.
     pub(crate) remotes_are_silent: bool,
     /// How long an agent runs, if not as long as most.
     pub(crate) takes_ms: Option<u64>,
@@ -98,7 +98,9 @@ impl World {
         self.agents.begins(host, &order);
         let slow_ms = self.agents.slow.get(&(order.resource.clone(), order.task.clone())).copied();
         let takes_ms = slow_ms.or(self.agents.takes_ms).unwrap_or(AGENT_MS);
-        let takes_ms = if self.agents.is_unanswered(&order) { order.timeout_ms } else { takes_ms };
+        let limit_ms = order.meta.get(hafen_protocol::remote::PATIENCE).and_then(|ms| ms.parse().ok());
+        let takes_ms =
+            if self.agents.is_unanswered(&order) { limit_ms.unwrap_or(order.timeout_ms) } else { takes_ms };
         self.later(takes_ms, Due::AgentEnds(host, boot, order));
     }
 
