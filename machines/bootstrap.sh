@@ -5,7 +5,8 @@ set -eu
 suite=$1 root=$2
 
 packages="linux-image-amd64 tiny-initramfs busybox-static udev kmod systemd-sysv dbus iproute2 iputils-ping procps psmisc
-    openssh-server xen-system-amd64 qemu-system-x86 resource-agents snmp ipmitool at needrestart socat curl ca-certificates"
+    openssh-server xen-system-amd64 qemu-system-x86 resource-agents snmp ipmitool at needrestart socat curl ca-certificates
+    libpam-systemd apparmor e2fsprogs"
 case $suite in
     bookworm) packages="$packages fence-agents" ;;
     *) packages="$packages fence-agents-apc-snmp fence-agents-ipmilan cluster-glue" ;;

@@ -30,18 +30,19 @@ mv usr/bin/ipmitool usr/bin/ipmitool.real
 printf '#!/bin/sh\nexec /usr/bin/ipmitool.real -C 3 "$@"\n' >usr/bin/ipmitool
 chmod +x usr/bin/ipmitool
 chroot . systemctl enable lab-network.service
-[ ! -e etc/exports ] || chroot . systemctl disable nfs-server.service
 # What costs time under emulation and is of no use here.
 for unit in getty.target serial-getty@.service apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer fstrim.timer \
     e2scrub_all.timer e2scrub_reap.service systemd-binfmt.service systemd-firstboot.service systemd-pstore.service ldconfig.service \
-    systemd-hwdb-update.service systemd-journal-catalog-update.service systemd-update-utmp.service logd.service ipmievd.service \
-    systemd-logind.service dev-hugepages.mount sys-kernel-debug.mount sys-kernel-tracing.mount modprobe@drm.service; do
+    systemd-hwdb-update.service systemd-journal-catalog-update.service systemd-update-utmp.service ipmievd.service \
+    dev-hugepages.mount sys-kernel-debug.mount sys-kernel-tracing.mount modprobe@drm.service; do
     ln -sf /dev/null "etc/systemd/system/$unit"
 done
 mkdir -p etc/systemd/system-generators
-for generator in cryptsetup debug getty gpt-auto hibernate-resume integritysetup rc-local run system-update veritysetup; do
+for generator in cryptsetup debug getty gpt-auto hibernate-resume integritysetup rc-local run ssh system-update veritysetup; do
     ln -s /dev/null "etc/systemd/system-generators/systemd-$generator-generator"
 done
+# AppArmor's profiles for desktop programs confine nothing, and loading them takes a minute.
+grep -rl --null 'flags=(unconfined)' etc/apparmor.d | xargs -0 -r rm
 umount proc
 
 truncate -s 3G "$image"

@@ -2,7 +2,6 @@
 
 import argparse
 import os
-import platform
 import re
 import shlex
 import shutil
@@ -18,8 +17,7 @@ def parser() -> argparse.ArgumentParser:
     top = argparse.ArgumentParser(prog="./dev machines", description="Emulated Debian machines: docs/machines.md")
     verbs = top.add_subparsers(dest="verb", required=True)
     built = argparse.ArgumentParser(add_help=False)
-    own = platform.freedesktop_os_release().get("VERSION_ID")
-    built.add_argument("--debian", choices=images.SUITES, default=own if own in images.SUITES else "13")
+    built.add_argument("--debian", choices=images.SUITES, default="13")
     built.add_argument("--program", type=Path, default=PROJECT / "target/debug/hafen", help="the hafen to package")
 
     up = verbs.add_parser("up", parents=[built], help="boot new machines")

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 
-from .common import CACHE, PROJECT, SOURCES, LabError, contained, digest, run, say
+from .common import CACHE, PROJECT, SOURCES, contained, digest, run, say
 
 SUITES = {"12": "bookworm", "13": "trixie"}
 # What each kind of image has installed.
@@ -93,10 +93,8 @@ def boot_files(debian: str) -> Path:
     return cached(f"debian{debian}/boot", key, make)
 
 
-def old_xen(debian: str) -> Path:
-    """A hypervisor that can migrate the lab's guest."""
-    if debian != "12":
-        raise LabError("old-xen needs --debian 12")
+def old_xen() -> Path:
+    """A hypervisor for Debian 12 that can migrate the lab's guest."""
 
     def make(folder: Path) -> None:
         contained("mmdebstrap", "--variant=extract", f"--include={OLD_XEN}", "bookworm", folder / "root", limit=600)

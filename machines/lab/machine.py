@@ -13,7 +13,7 @@ from .common import CARDS, GUESTS, STATE, LabError, number
 
 # No commas: for Xen, they are part of a list of files.
 LINUX_OPTIONS = (
-    "rw net.ifnames=0 quiet panic=1 mitigations=off nokaslr audit=0 apparmor=0 lsm=none cryptomgr.notests "
+    "rw net.ifnames=0 quiet panic=1 mitigations=off nokaslr audit=0 lsm=apparmor cryptomgr.notests "
     "random.trust_cpu=on tsc=reliable no_timer_check nowatchdog rcupdate.rcu_expedited=1 systemd.show_status=error "
     "preempt=none psi=0 highres=off hardened_usercopy=off randomize_kstack_offset=off init_on_alloc=0 "
     "cgroup.memory=nokmem cgroup.memory=nosocket systemd.setenv=SYSTEMCTL_SKIP_SYSV=1"

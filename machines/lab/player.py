@@ -67,7 +67,7 @@ class Player:
                 self.began = self.mark = time.monotonic()
                 control.up(self.build, kind, int(count), xen=bool(rest), stays=self.stays)
             case ["machines", "1" | "2" | "3" as count, kind, "old-xen"] if kind in images.KINDS:
-                hypervisor = str(images.old_xen(self.build.debian))
+                self.build, hypervisor = images.Build("12", self.build.program), str(images.old_xen())
                 control.up(self.build, kind, int(count), xen=True, stays=self.stays, hypervisor=hypervisor)
             case ["resume", name]:
                 self.resume(scenario.STANDS / name)
