@@ -91,10 +91,15 @@ pub(crate) enum SwitchOverCommand {
         token_file: Option<PathBuf>,
     },
     /// End maintenance mode, once Hafen runs on all hosts and has found all resources
+    ///
+    /// Guests of ocf:heartbeat:VirtualDomain change to ocf:hafen:libvirt while they run, as with `hafen vm adopt`.
     Finish {
         /// Finish although resources would be started, stopped or moved
         #[arg(long)]
         force: bool,
+        /// Keep ocf:heartbeat:VirtualDomain, with which a broken migration can run a guest twice
+        #[arg(long)]
+        keep_agents: bool,
     },
     /// Go back to Pacemaker on this host. The cluster must be in maintenance mode
     ///

@@ -11,6 +11,7 @@ use hafen_operations::{Cluster, Scope};
 use hafen_scheduler::Consequence;
 use hafen_setup::switch_over::{self, MAINTENANCE};
 use hafen_setup::{Host, SetupError, disk, join, surroundings};
+use hafen_vm::{VmAgent, virtual_machines};
 
 use super::setup::this_host;
 use super::text::difference;
@@ -47,7 +48,14 @@ pub(super) fn run(command: SwitchOverCommand, connection: &Connection) -> anyhow
             switch_over::join(&host, &join::Options { host: target, token, addresses: BTreeMap::new() })?;
             outln!("{} runs Hafen. After the last host, run: hafen switch-over finish", host.name);
         }
-        SwitchOverCommand::Finish { force } => finish(&host, force, connection)?,
+        SwitchOverCommand::Finish { force, keep_agents } => {
+            let mut cluster = finish(&host, force, connection)?;
+            if !keep_agents {
+                adopt_guests(&mut cluster)?;
+            }
+            outln!("To replace Pacemaker's tools, install the package hafen-pacemaker on each host.");
+            outln!("If the hosts use libvirt, set up live migration: hafen vm setup");
+        }
         SwitchOverCommand::Cancel => cancel(&host, connection)?,
         SwitchOverCommand::KillPacemaker => {
             if !host.paths.daemon_json().exists() {
@@ -113,7 +121,7 @@ fn unusable_agents(cib: &Cib) -> Vec<String> {
 }
 
 /// Ends maintenance mode, if that leaves everything as it is.
-fn finish(host: &Host, force: bool, connection: &Connection) -> anyhow::Result<()> {
+fn finish(host: &Host, force: bool, connection: &Connection) -> anyhow::Result<Cluster> {
     switch_over::must_have_begun(host)?;
     let mut client = target::connect(connection)?;
     await_all_hosts(&mut client, Duration::from_secs(connection.timeout_seconds.into()))?;
@@ -137,8 +145,20 @@ fn finish(host: &Host, force: bool, connection: &Connection) -> anyhow::Result<(
     }
     manage(&mut cluster)?;
     outln!("Hafen manages the cluster now.{changes}");
-    outln!("To replace Pacemaker's tools, install the package hafen-pacemaker on each host.");
-    outln!("If the hosts use libvirt, set up live migration: hafen vm setup");
+    Ok(cluster)
+}
+
+/// Takes over the guests of `ocf:heartbeat:VirtualDomain`. The switch-over is complete even if one must keep that agent.
+fn adopt_guests(cluster: &mut Cluster) -> anyhow::Result<()> {
+    let all = virtual_machines(&cluster.cib(false)?);
+    for vm in all.iter().filter(|vm| vm.agent == VmAgent::VirtualDomain) {
+        if let Err(error) = super::vm::adopt::run(cluster, &vm.id, false) {
+            eprintln!(
+                "warning: {error}\nUntil `hafen vm adopt {0}` succeeds, a broken migration can run {0} twice.",
+                vm.id
+            );
+        }
+    }
     Ok(())
 }
 

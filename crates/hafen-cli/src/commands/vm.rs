@@ -1,6 +1,6 @@
 //! `hafen vm`.
 
-mod adopt;
+pub(super) mod adopt;
 mod consoles;
 mod life;
 mod setup;

@@ -7,7 +7,7 @@ use hafen_vm::{Adoption, VmAgent, virtual_machine};
 
 use crate::commands::setup::this_host;
 
-pub(super) fn run(cluster: &mut Cluster, vm: &str, drop_parameters: bool) -> anyhow::Result<()> {
+pub(in crate::commands) fn run(cluster: &mut Cluster, vm: &str, drop_parameters: bool) -> anyhow::Result<()> {
     let cib = cluster.cib(false)?;
     let plan = adoption(&cib, vm)?;
     let (agent, dropped) = (plan.agent.as_str(), plan.dropped.join(", "));

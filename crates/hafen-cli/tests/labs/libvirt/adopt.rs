@@ -100,3 +100,27 @@ pub(crate) fn a_guest_that_the_new_agent_misses_is_not_started_again() -> Option
     assert!(stand.hosts().all(|host| stand.processes(host, &["guest=vm2,"]).is_empty()));
     Some(())
 }
+
+pub(crate) fn at_the_end_of_a_switch_over() -> Option<()> {
+    let stand = stand(&format!(
+        "primitive vm1 ocf:heartbeat:VirtualDomain params config=CONFIG hypervisor=\"qemu:///system\" {OPTIONS}"
+    ))?;
+    let running = others(&stand);
+    stand.run("host1", "hafen cibadmin -Q >/etc/hafen/pacemaker-cib.xml");
+    let finish = |options: &str| {
+        stand.run(
+            "host1",
+            "hafen crm -F configure property maintenance-mode=true && hafen crm_resource --wait",
+        );
+        stand
+            .run("host1", &format!("hafen switch-over finish {options} 2>&1 && hafen crm configure show vm1"))
+    };
+    assert!(!finish("--keep-agents").contains("ocf:hafen:libvirt"));
+    stand.run("host2", &format!("mv {AGENT} {AGENT}.away"));
+    has(&finish(""), "Until `hafen vm adopt vm1` succeeds");
+    stand.run("host2", &format!("mv {AGENT}.away {AGENT}"));
+    has(&finish(""), "primitive vm1 ocf:hafen:libvirt");
+    stand.runs_on("host1", 1);
+    assert_eq!(others(&stand), running);
+    Some(())
+}
