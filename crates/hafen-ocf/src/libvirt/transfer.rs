@@ -53,7 +53,7 @@ impl Progress {
     }
 }
 
-fn explain(guest: &Guest, error: CallError) -> String {
+fn explain(guest: &Guest, error: CallError, progress: &Progress) -> String {
     match error {
         CallError::Silent => {
             format!(
@@ -64,7 +64,7 @@ fn explain(guest: &Guest, error: CallError) -> String {
         CallError::Refused { code: client::ERROR_MIGRATE_UNSAFE, text } => {
             format!("{text}. If all hosts do share its disks, set assume_shared_storage=true")
         }
-        CallError::Refused { text, .. } if text.contains("connect to remote") => {
+        CallError::Refused { text, .. } if progress.sent_bytes == 0 => {
             format!("{text}. `hafen check` tests the channel")
         }
         other => other.to_string(),
@@ -94,8 +94,8 @@ pub(super) fn run(guest: &Guest, domain: &Domain, route: Route) -> Result<Ending
     loop {
         let reason = match result.recv_timeout(HAND_OVER_INTERVAL) {
             Ok(Ok(())) => return Ok(Ending::Returned),
-            Ok(Err(error)) => Some(explain(guest, error)),
-            Err(RecvTimeoutError::Disconnected) => Some(explain(guest, CallError::Silent)),
+            Ok(Err(error)) => Some(explain(guest, error, &progress)),
+            Err(RecvTimeoutError::Disconnected) => Some(explain(guest, CallError::Silent, &progress)),
             Err(RecvTimeoutError::Timeout)
                 if trusts_log && qemu::has_migrated(&guest.identity) && qemu::kill(&guest.identity) =>
             {
