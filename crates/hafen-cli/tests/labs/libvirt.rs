@@ -116,6 +116,16 @@ fn full_leases_on_a_block_device_of_a_host_that_joined_later() {
 }
 
 #[test]
+fn the_end_of_a_switch_over_adopts_guests() {
+    adopt::at_the_end_of_a_switch_over();
+}
+
+#[test]
+fn huge_pages_and_tpms_are_checked_at_the_import() {
+    hosts::huge_pages_and_tpms_are_checked();
+}
+
+#[test]
 fn full_adopt_a_running_guest() {
     adopt::a_running_guest();
 }

@@ -154,6 +154,8 @@ pub(crate) fn bad_input_changes_nothing() -> Option<()> {
         &format!("{overlay} && hafen vm create linked --stopped --disk over.qcow2"),
         "(qcow2)",
     );
+    let plain = format!("hafen vm create plain --disk {shared}/over.qcow2");
+    stand.refuses("host1", &plain, 65, &["opens its disks as raw"]);
     stand.run("host1", &format!("hafen vm delete one --delete-disks && test -e {shared}/one-disk1.img"));
     stand.refuses(
         "host1",

@@ -110,3 +110,40 @@ pub(crate) fn a_drain_of_25_guests_over_a_slow_link_restarts_none() -> Option<()
     assert_eq!(stand.status("host2").failures, Vec::<String>::new());
     Some(())
 }
+
+pub(crate) fn huge_pages_and_tpms_are_checked() -> Option<()> {
+    let stand = Stand::cluster(2)?;
+    let import = |name: &str, more: &str, devices: &str| {
+        format!(
+            "echo \"<domain type='qemu'><name>{name}</name><memory unit='MiB'>64</memory>{more}<os><type>hvm</type></os>\
+             <devices>{devices}</devices></domain>\" | hafen vm import -"
+        )
+    };
+    let reserve = |host: &str, pages: u32| {
+        let folder = "/sys/kernel/mm/hugepages";
+        let fake = format!("mount -t tmpfs pages {folder} && mkdir {folder}/hugepages-2048kB");
+        stand.run(host, &format!("{fake} && echo {pages} >{folder}/hugepages-2048kB/nr_hugepages"));
+    };
+    reserve("host1", 32);
+    reserve("host2", 8);
+    let huge =
+        import("huge", "<memoryBacking><hugepages><page size='2' unit='M'/></hugepages></memoryBacking>", "");
+    stand.refuses(
+        "host1",
+        &huge,
+        65,
+        &["On host2, the pool of huge pages of 2048 KiB has 16 MiB, and the VM needs 64 MiB"],
+    );
+
+    // Debian's swtpm lacks the capability `cmdarg-migration`.
+    let swtpm = r#"mount -t tmpfs programs /usr/local/sbin && printf '#!/bin/sh\necho {}\n' >/usr/local/sbin/swtpm && chmod 755 /usr/local/sbin/swtpm"#;
+    stand.hosts().for_each(|host| drop(stand.run(host, swtpm)));
+    let state = format!(
+        "mkdir -p {0}/tpm /var/lib/libvirt/swtpm && mount --bind {0}/tpm /var/lib/libvirt/swtpm",
+        stand.shared()
+    );
+    stand.hosts().for_each(|host| drop(stand.run(host, &state)));
+    let sealed = import("sealed", "", "<tpm model='tpm-tis'><backend type='emulator' version='2.0'/></tpm>");
+    stand.says("host1", &format!("{sealed} --dry-run"), "swtpm before 0.8 cannot hand over its TPM");
+    Some(())
+}
