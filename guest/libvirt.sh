@@ -28,7 +28,7 @@ get update
 leases=libvirt-daemon-plugin-lockd
 get install --simulate -t "$release" "$leases" >/dev/null 2>&1 || leases=libvirt-daemon
 get install --download-only --no-install-recommends -t "$release" "$leases" \
-    libvirt-daemon-system libvirt-daemon-driver-qemu libvirt-clients qemu-system-x86 qemu-utils libxml2-utils
+    libvirt-daemon-system libvirt-daemon-driver-qemu libvirt-clients qemu-system-x86 qemu-utils libxml2-utils swtpm swtpm-tools
 for package in "$work"/archives/*.deb; do
     dpkg-deb --fsys-tarfile "$package" | tar -x --keep-directory-symlink -C "$work/root"
 done

@@ -135,9 +135,6 @@ pub(crate) fn huge_pages_and_tpms_are_checked() -> Option<()> {
         &["On host2, the pool of huge pages of 2048 KiB has 16 MiB, and the VM needs 64 MiB"],
     );
 
-    // Debian's swtpm lacks the capability `cmdarg-migration`.
-    let swtpm = r#"mount -t tmpfs programs /usr/local/sbin && printf '#!/bin/sh\necho {}\n' >/usr/local/sbin/swtpm && chmod 755 /usr/local/sbin/swtpm"#;
-    stand.hosts().for_each(|host| drop(stand.run(host, swtpm)));
     let state = format!(
         "mkdir -p {0}/tpm /var/lib/libvirt/swtpm && mount --bind {0}/tpm /var/lib/libvirt/swtpm",
         stand.shared()
