@@ -67,7 +67,12 @@ impl Node {
             self.log(events::overdue(&key));
         }
         while let Some(command) = driver.poll_action(self.now) {
-            if !self.fire(driver, command) {
+            if let Command::Execute(order) = &command
+                && self.replica.is_under_way(order)
+            {
+                driver
+                    .given_up(&order.transition_key, format!("{} is being stopped already", order.resource));
+            } else if !self.fire(driver, command) {
                 break;
             }
         }

@@ -155,6 +155,15 @@ impl Replica {
         order.place.as_ref().or(connection).is_some_and(|name| self.connection_has_failed(name))
     }
 
+    /// Whether an order would stop a connection a second time. Plans without quorum do not wait for that stop, and each would queue
+    /// another one. The last of them would be overdue when quorum returns, and have its healthy host fenced.
+    pub(crate) fn is_under_way(&self, order: &Execute) -> bool {
+        let is_same = |other: &Execute| other.place.is_none() && other.operation_key == order.operation_key;
+        order.task == "stop"
+            && order.is_of_connection()
+            && self.hosts.get(&order.host).is_some_and(|record| record.status.orders().any(is_same))
+    }
+
     /// The last session of a node that may run something; empty where none is known.
     pub(crate) fn last_session(&self, name: &str) -> &str {
         self.last_link(name).map_or("", |link| &link.session)

@@ -205,6 +205,12 @@ fn without_quorum_no_stop_waits_for_the_connection_to_a_lost_node() {
     (1..=3).filter(|host| *host != cut).for_each(|host| world.power_off(HostId(host)));
     world.pass(50_000);
     assert!(!world.runs(cut, "vm2"), "{}", world.story());
+    for _ in 0..3 {
+        world.sequencer(Input::Reform(HostId(cut)));
+        world.pass(3_000);
+    }
+    let stops = world.ran.iter().filter(|(_, task, resource)| task == "stop" && resource == "far").count();
+    assert_eq!(stops, 1, "each new plan has queued another one: {}", world.story());
 }
 
 #[test]
