@@ -200,6 +200,7 @@ fn without_quorum_no_stop_waits_for_the_connection_to_a_lost_node() {
     world.until("all have moved", |world| {
         settled(world, 1) && world.runs(cut, "vm2") && world.runs(cut, "far")
     });
+    world.ran.clear();
     world.agents.remotes_are_silent = true;
     world.agents.slow.insert(("far".into(), "stop".into()), 60_000);
     (1..=3).filter(|host| *host != cut).for_each(|host| world.power_off(HostId(host)));
