@@ -6,7 +6,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use hafen_protocol::message::Execute;
-use hafen_protocol::remote::{LEAVES_EMPTY, Link, ORDER, PATIENCE, STATUS_LINE, STATUS_NOT_CONNECTED};
+use hafen_protocol::remote::{CONNECT_LIMIT, LEAVES_EMPTY, Link, ORDER, STATUS_LINE, STATUS_NOT_CONNECTED};
 use hafen_setup::remote::{Answer, Call, Line};
 use hafen_setup::{Host, Paths};
 
@@ -38,7 +38,7 @@ pub(crate) fn main() -> i32 {
 
 /// How long an order tries to reach its node.
 fn connect_limit(order: &Execute) -> Duration {
-    let limit_ms = order.meta.get(PATIENCE).and_then(|ms| ms.parse().ok());
+    let limit_ms = order.meta.get(CONNECT_LIMIT).and_then(|ms| ms.parse().ok());
     Duration::from_millis(limit_ms.unwrap_or(order.timeout_ms).min(order.timeout_ms))
 }
 

@@ -12,7 +12,7 @@ pub const STATUS_NOT_CONNECTED: i32 = 8;
 /// The meta attribute of a connection's stop that comes after everything on the node has stopped.
 pub const LEAVES_EMPTY: &str = "hafen_empty";
 /// The meta attribute of an order that limits how long it tries to reach its node, in milliseconds.
-pub const PATIENCE: &str = "hafen_patience";
+pub const CONNECT_LIMIT: &str = "hafen_patience";
 /// The meta attribute by which the host's agent gets the order for a node, as JSON without its parameters.
 pub const ORDER: &str = "hafen_order";
 /// The meta attribute of a container's start that names the node inside of it.

@@ -19,8 +19,8 @@ use crate::replica::{HostRecord, HostState};
 /// How far the change of the configured hosts is that the coordinator makes now.
 #[derive(Debug, Default)]
 pub(super) struct Hosts {
-    /// It was said, and did not come back.
-    said: bool,
+    /// It was sent, and has not been delivered yet.
+    is_sent: bool,
     /// The place in the view of the last one that was applied.
     applied_at: Option<u64>,
     /// Whether an unknown host was announced, and that has not been delivered yet.
@@ -117,13 +117,13 @@ impl Node {
             origin: origin.to_string(),
             wall_ms: self.now.wall_ms,
         };
-        self.planner.hosts.said = self.multicast(&Message::Change(Box::new(message)));
+        self.planner.hosts.is_sent = self.multicast(&Message::Change(Box::new(message)));
     }
 
     /// Whether such a change is not on enough disks yet.
     pub(super) fn own_change_is_open(&self) -> bool {
-        let Hosts { said, applied_at, .. } = self.planner.hosts;
-        said || applied_at.is_some_and(|position| !self.is_committed(position, false))
+        let Hosts { is_sent, applied_at, .. } = self.planner.hosts;
+        is_sent || applied_at.is_some_and(|position| !self.is_committed(position, false))
     }
 
     fn next_host_change(&self) -> Option<HostChange> {
@@ -155,7 +155,7 @@ impl Node {
 
     /// A change that no client asked for came back in the total order.
     pub(super) fn host_list_change_delivered(&mut self, position: u64, applied: bool) {
-        self.planner.hosts.said = false;
+        self.planner.hosts.is_sent = false;
         if applied {
             self.planner.hosts.applied_at = Some(position);
         }

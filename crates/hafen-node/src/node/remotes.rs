@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_protocol::HostId;
 use hafen_protocol::message::{Execute, OperationResult};
-use hafen_protocol::remote::{BUNDLE_NODE, LEAVES_EMPTY, Link, PATIENCE, PORT_DEFAULT, STATUS_NOT_CONNECTED};
+use hafen_protocol::remote::{
+    BUNDLE_NODE, CONNECT_LIMIT, LEAVES_EMPTY, Link, PORT_DEFAULT, STATUS_NOT_CONNECTED,
+};
 use hafen_scheduler::{Action, ActionKind, FenceAction, Plan};
 
 use super::Node;
@@ -235,7 +237,7 @@ impl Node {
             let is_guest = self.replica.machine_of(place).is_some();
             remote.link.clone().write(order);
             if is_guest && plan.stops_all && !self.may_hand_over() {
-                order.meta.insert(PATIENCE.to_owned(), GUEST_CALL_WITHOUT_QUORUM_MS.to_string());
+                order.meta.insert(CONNECT_LIMIT.to_owned(), GUEST_CALL_WITHOUT_QUORUM_MS.to_string());
             }
         } else if order.is_of_connection() {
             let name = order.resource.clone();
@@ -251,7 +253,7 @@ impl Node {
         let Remote { connection, certificate, primitive } =
             self.replica.properties().remotes.get(name).ok_or_else(|| format!("{name} has not joined"))?;
         if connection.machine.is_none() && matches!(self.replica.standing(name), Standing::Empty(..)) {
-            order.meta.insert(PATIENCE.to_owned(), RECONNECT_PATIENCE_MS.to_string());
+            order.meta.insert(CONNECT_LIMIT.to_owned(), RECONNECT_PATIENCE_MS.to_string());
         }
         let link = match connection.machine.as_ref().filter(|_| primitive.is_some()) {
             Some(container) => Link { container: Some(container.clone()), ..self.link_to_runner(container) },

@@ -84,7 +84,7 @@ impl Node {
         self.witness.unknown.retain(|host, _| !self.replica.hosts.contains_key(host));
     }
 
-    /// A listed host that may be running anything, and that the other members have yet to be told of.
+    /// A listed host that may be running anything, and that has not been announced yet.
     pub(super) fn unknown_host(&self) -> Option<(HostId, &str)> {
         let (&host, uname) =
             self.witness.unknown.iter().find(|(host, _)| !self.replica.hosts.contains_key(host))?;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hafen_protocol::HostId;
 use hafen_protocol::client::StatusReport;
 use hafen_protocol::message::Execute;
-use hafen_protocol::remote::{Link, PATIENCE, STATUS_NOT_CONNECTED};
+use hafen_protocol::remote::{CONNECT_LIMIT, Link, STATUS_NOT_CONNECTED};
 
 use super::{Happening, World};
 use crate::agents::{Answer, Course, RC_ERROR, RC_NOT_RUNNING, RC_OK, STATUS_DONE};
@@ -90,7 +90,8 @@ impl World {
 
     /// A call is tried until its node answers, or its time is over.
     pub(super) fn call_course(&mut self, node: HostId, order: &Execute, course: Course) -> Course {
-        let limit_ms = order.meta.get(PATIENCE).and_then(|ms| ms.parse().ok()).unwrap_or(order.timeout_ms);
+        let limit_ms =
+            order.meta.get(CONNECT_LIMIT).and_then(|ms| ms.parse().ok()).unwrap_or(order.timeout_ms);
         let is_local = order.session().is_none() || order.place.is_none() && order.task == "migrate_to";
         let waits_ms =
             self.reached_from_ms(node, order.host).map_or(limit_ms, |ms| ms.saturating_sub(self.now_ms()));

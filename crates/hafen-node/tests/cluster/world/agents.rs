@@ -98,7 +98,7 @@ impl World {
         self.agents.begins(host, &order);
         let slow_ms = self.agents.slow.get(&(order.resource.clone(), order.task.clone())).copied();
         let takes_ms = slow_ms.or(self.agents.takes_ms).unwrap_or(AGENT_MS);
-        let limit_ms = order.meta.get(hafen_protocol::remote::PATIENCE).and_then(|ms| ms.parse().ok());
+        let limit_ms = order.meta.get(hafen_protocol::remote::CONNECT_LIMIT).and_then(|ms| ms.parse().ok());
         let takes_ms =
             if self.agents.is_unanswered(&order) { limit_ms.unwrap_or(order.timeout_ms) } else { takes_ms };
         self.later(takes_ms, Due::AgentEnds(host, boot, order));
