@@ -1,7 +1,7 @@
 //! The socket for clients: a task for each connection. Requests go to the loop; events are read from the log here.
 
 use std::fs;
-use std::io;
+use std::io::{self, Write};
 use std::os::unix::fs::{PermissionsExt, chown};
 use std::path::Path;
 use std::sync::Arc;
@@ -31,7 +31,7 @@ const GROUP: &str = "haclient";
 const REQUESTS_MAXIMUM: usize = 64;
 /// Answers that wait for one connection, at most.
 const ANSWERS_MAXIMUM: usize = 16;
-/// Clients that are told at the same time why they get no connection; more are closed without a word.
+/// Refused clients whose request is read, so that the answer has its number. More get the answer at once, with the number 0.
 const REFUSALS_MAXIMUM: usize = 16;
 
 /// What connections tell the loop.
@@ -157,6 +157,9 @@ async fn accept(listener: UnixListener, quotas: Quotas, surroundings: Surroundin
                         let _ = refuse(&mut Incoming::new(read, memory), &mut write, failure).await;
                         drop(turn);
                     });
+                } else if let Ok(mut stream) = stream.into_std() {
+                    // A new socket has room for one line, and the client can read it after the close.
+                    let _ = stream.write_all(&line_of(&Numbered { number: 0, body: Reply::Failed(failure) }));
                 }
                 continue;
             }

@@ -40,7 +40,9 @@ async fn who_gets_no_connection_is_told_why() {
     let places: Vec<Place> =
         (0..CONNECTIONS_MAXIMUM).map(|_| quotas.connect(None).expect("a place")).collect();
     // A short request, and one that is longer than what a socket holds.
-    for length in [10, 2_000_000] {
+    for (length, is_crowded) in [(10, false), (2_000_000, false), (10, true), (2_000_000, true)] {
+        let connect = |_| std::os::unix::net::UnixStream::connect(&socket).expect("a connection");
+        let _silent: Vec<_> = (0..if is_crowded { REFUSALS_MAXIMUM } else { 0 }).map(connect).collect();
         let socket = socket.clone();
         let origin = "x".repeat(length);
         let asked = tokio::task::spawn_blocking(move || {
