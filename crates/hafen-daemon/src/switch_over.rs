@@ -1,6 +1,7 @@
 //! The configuration is read-only while some hosts still run Pacemaker.
 
 use hafen_node::Node;
+use hafen_node::replica::HostState;
 use hafen_protocol::client::{Failure, Request};
 use hafen_setup::Paths;
 use hafen_setup::switch_over::{MAINTENANCE, UNFINISHED};
@@ -11,7 +12,10 @@ pub(crate) fn refusal(node: &Node, request: &Request) -> Option<Failure> {
         return None;
     }
     let view = node.membership().view.as_ref()?;
-    let other = view.hosts.iter().find(|host| !view.members.contains_key(host))?;
+    // A daemon that has left stays in the view for a moment.
+    let has_left =
+        |host| node.replica().hosts.get(host).is_some_and(|one| matches!(one.state, HostState::Down { .. }));
+    let other = view.hosts.iter().find(|host| !view.members.contains_key(host) || has_left(*host))?;
     Paths::default().at(UNFINISHED).exists().then(|| {
         let message = format!(
             "the configuration is read-only during the switch-over: {} does not run Hafen yet",
