@@ -190,6 +190,9 @@ impl Node {
 
     /// Why the ledger would refuse an order now. The refusal is recorded.
     pub(super) fn check_before_sending(&mut self, order: &Execute) -> Option<String> {
+        if let Some(why) = self.unknown_host_forbids(order) {
+            return Some(why);
+        }
         let refused = self.would_refuse(order).filter(|_| !self.makes(Mistake::NoLedger))?;
         Some(self.order_refused(&refused))
     }
@@ -325,7 +328,8 @@ impl Node {
     /// Why a healthy resource is not stopped for a move: a host that will not be fenced may run anything, so its start would be refused.
     pub(super) fn would_strand(&self, stop: &Execute, plan: &Plan) -> Option<String> {
         let mut records = self.replica.hosts.values();
-        let away = records.find(|record| record.state == HostState::DaemonLost && record.outdated)?;
+        let lost = records.find(|record| record.state == HostState::DaemonLost && record.outdated);
+        let away = lost.map(|record| record.uname.as_str()).or_else(|| Some(self.unknown_host()?.1))?;
         let status = self.replica.place(crate::replica::site_of(stop))?.status;
         let has_failed =
             status.resources.get(&stop.resource).is_some_and(|one| history::told_failure(one).is_some());
@@ -336,10 +340,7 @@ impl Node {
             stop.task == "stop" && self.quorate() && plan.actions.iter().any(|action| starts(&action.kind));
         let is_checked = self.fencing_enabled() && self.replica.runs_once(&stop.resource);
         (is_move && is_healthy && is_checked).then(|| {
-            format!(
-                "{} stays, since it could not start again until hafen runs on {}",
-                stop.resource, away.uname
-            )
+            format!("{} stays, since it could not start again until hafen runs on {away}", stop.resource)
         })
     }
 }

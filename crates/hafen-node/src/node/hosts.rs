@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use hafen_cib::{Patchset, Version};
+use hafen_ownership::{Act, Operation};
 use hafen_protocol::HostId;
 use hafen_protocol::client::Advice;
-use hafen_protocol::message::{Change, HostChange, Lineage, Message};
+use hafen_protocol::message::{Change, Execute, HostChange, Lineage, Message};
 
 use super::Node;
 use super::advice::AdviceList;
@@ -46,9 +47,22 @@ impl Node {
         self.nodelist = Some(hosts);
     }
 
+    /// An unknown host, if all members understand its announcement.
+    pub(super) fn host_to_announce(&self) -> Option<(HostId, &str)> {
+        self.unknown_host().filter(|_| self.all_have_ledger())
+    }
+
+    /// Why a start or promote is not sent: it may be running on an unknown host, which the ledger cannot be told of.
+    pub(super) fn unknown_host_forbids(&self, order: &Execute) -> Option<String> {
+        let (_, uname) = self.unknown_host()?;
+        let is_limited = self.replica.rule_for(order).limit.is_some();
+        (is_limited && matches!(order.act(), Some(Act::Start | Act::Promote)))
+            .then(|| format!("{} may be running on {uname}", order.resource))
+    }
+
     /// Announces a listed host that may be running anything. Returns whether everything else waits for that.
     pub(super) fn step_unknown_hosts(&mut self) -> bool {
-        let Some((host, uname)) = self.unknown_host() else { return false };
+        let Some((host, uname)) = self.host_to_announce() else { return false };
         if !self.planner.hosts.announces {
             let message = Message::UnknownHost { host, uname: uname.to_owned() };
             self.planner.hosts.announces = self.multicast(&message);
@@ -132,7 +146,10 @@ impl Node {
             return None;
         }
         let configured = &self.replica.configured;
-        let joins = wanted.iter().find(|(host, uname)| configured.get(host) != Some(uname));
+        // A host that joins counts as running nothing.
+        let is_unknown = |host: HostId| self.unknown_hosts().any(|(unknown, _)| unknown == host);
+        let joins =
+            wanted.iter().find(|(host, uname)| configured.get(host) != Some(uname) && !is_unknown(**host));
         if let Some((&host, uname)) = joins {
             return Some(HostChange::Join { host, uname: uname.clone() });
         }
@@ -189,6 +206,13 @@ impl Node {
                  elsewhere. {way_out}"
             )
         };
-        if wanted.is_empty() { Vec::new() } else { kept.map(line).collect() }
+        let unknown = self.unknown_hosts().filter(|_| self.is_coordinator() && !self.all_have_ledger());
+        let unknown = unknown.map(|(_, uname)| {
+            format!(
+                "{uname} is in Corosync's list, but no member knows what it runs, so no VM is started. Start {uname}, or upgrade \
+                 Hafen on the other hosts"
+            )
+        });
+        if wanted.is_empty() { Vec::new() } else { kept.map(line).chain(unknown).collect() }
     }
 }

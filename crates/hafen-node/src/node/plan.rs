@@ -235,7 +235,7 @@ impl Node {
 
     /// When the coordinator must be woken.
     pub(super) fn plan_timeout(&self) -> Option<u64> {
-        if !self.is_coordinator() || self.quorum.quorate().is_none() || self.unknown_host().is_some() {
+        if !self.is_coordinator() || self.quorum.quorate().is_none() || self.host_to_announce().is_some() {
             return None;
         }
         let planner = &self.planner;

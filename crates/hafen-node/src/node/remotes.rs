@@ -20,7 +20,7 @@ use crate::testing::Mistake;
 /// The pause before a connection that could not be made is tried again, unless it has a `reconnect_interval`, in milliseconds.
 const RECONNECT_PAUSE_MS: u64 = 30_000;
 /// How long a connection to a node that runs nothing is tried, in milliseconds. The next plan waits for that.
-const RECONNECT_PATIENCE_MS: u64 = 2_000;
+const RECONNECT_TIMEOUT_MS: u64 = 2_000;
 /// How long a guest is called without quorum until it counts as silent, in milliseconds. The stop of its VM waits for that.
 const GUEST_CALL_WITHOUT_QUORUM_MS: u64 = 10_000;
 /// A node that may run something is fenced when so many hosts have failed to connect to it.
@@ -253,7 +253,7 @@ impl Node {
         let Remote { connection, certificate, primitive } =
             self.replica.properties().remotes.get(name).ok_or_else(|| format!("{name} has not joined"))?;
         if connection.machine.is_none() && matches!(self.replica.standing(name), Standing::Empty(..)) {
-            order.meta.insert(CONNECT_LIMIT.to_owned(), RECONNECT_PATIENCE_MS.to_string());
+            order.meta.insert(CONNECT_LIMIT.to_owned(), RECONNECT_TIMEOUT_MS.to_string());
         }
         let link = match connection.machine.as_ref().filter(|_| primitive.is_some()) {
             Some(container) => Link { container: Some(container.clone()), ..self.link_to_runner(container) },

@@ -86,9 +86,12 @@ impl Node {
 
     /// A listed host that may be running anything, and that has not been announced yet.
     pub(super) fn unknown_host(&self) -> Option<(HostId, &str)> {
-        let (&host, uname) =
-            self.witness.unknown.iter().find(|(host, _)| !self.replica.hosts.contains_key(host))?;
-        self.all_have_ledger().then_some((host, uname))
+        self.unknown_hosts().next()
+    }
+
+    pub(super) fn unknown_hosts(&self) -> impl Iterator<Item = (HostId, &str)> {
+        let unknown = self.witness.unknown.iter().filter(|(host, _)| !self.replica.hosts.contains_key(host));
+        unknown.map(|(&host, uname)| (host, uname.as_str()))
     }
 
     /// The daemons of a new view are not off. Those that nobody witnessed to be off until now may run anything.

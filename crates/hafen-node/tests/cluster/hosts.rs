@@ -64,8 +64,13 @@ fn a_host_that_was_never_here_is_not_fenced_when_it_is_added() {
     assert!(!world.events.iter().any(|event| event.kind == "fence-start"), "{}", world.story());
 }
 
-#[test]
-fn nothing_starts_that_may_run_on_a_host_that_joined_while_this_one_was_off() {
+fn confirm_off(world: &mut World, host: &str) {
+    world.pass(5_000);
+    world.ask(3, Request::ConfirmOff { host: host.into(), origin: "a test".into() });
+}
+
+/// host3 is off, and has never heard of host4, which runs vm1. Each of the two has quorum alone, and they cannot reach each other.
+fn joined_while_host3_was_off() -> World {
     let there =
         r#"<constraints><rsc_location id="there" rsc="vm1" node="host4" score="INFINITY"/></constraints>"#;
     let mut world = World::dark(3, &MACHINES.replace("<constraints/>", there), |bus| bus.two_node = true);
@@ -76,21 +81,40 @@ fn nothing_starts_that_may_run_on_a_host_that_joined_while_this_one_was_off() {
     world.list_hosts(&[1, 2, 3, 4]);
     world.boot(HostId(4));
     world.until("vm1 runs on host4", |world| settled(world, 1) && world.running_on("vm1") == [4]);
-    // Of two hosts each has quorum alone.
     world.fencing_fails = true;
     world.list_hosts(&[3, 4]);
     (1..=2).for_each(|host| world.power_off(HostId(host)));
     world.sequencer(sequencer::Input::Cut(HostId(3), HostId(4)));
+    world
+}
+
+#[test]
+fn nothing_starts_that_may_run_on_a_host_that_joined_while_this_one_was_off() {
+    let mut world = joined_while_host3_was_off();
     world.boot(HostId(3));
-    let confirm = |world: &mut World, host: &str| {
-        world.pass(5_000);
-        world.ask(3, Request::ConfirmOff { host: host.into(), origin: "a test".into() });
-    };
-    ["host1", "host2"].into_iter().for_each(|host| confirm(&mut world, host));
+    ["host1", "host2"].into_iter().for_each(|host| confirm_off(&mut world, host));
     world.pass(60_000);
     assert_eq!(world.running_on("vm1"), [4], "{}", world.story());
     world.power_off(HostId(4));
-    confirm(&mut world, "host4");
+    confirm_off(&mut world, "host4");
+    world.until("vm1 runs on host3", |world| world.running_on("vm1") == [3]);
+}
+
+#[test]
+fn beside_a_release_without_the_ledger_an_unknown_host_holds_starts_back() {
+    let mut world = joined_while_host3_was_off();
+    world.without_ledger.insert(HostId(3));
+    world.boot(HostId(3));
+    ["host1", "host2"].into_iter().for_each(|host| confirm_off(&mut world, host));
+    world.pass(60_000);
+    assert_eq!(world.running_on("vm1"), [4], "{}", world.story());
+    let status = format!("{:?}", world.status(3));
+    assert!(status.contains("Start host4, or upgrade"), "{status}");
+    world.power_off(HostId(4));
+    world.kill_daemon(HostId(3));
+    world.without_ledger.clear();
+    world.start_daemon(HostId(3));
+    ["host1", "host2", "host4"].into_iter().for_each(|host| confirm_off(&mut world, host));
     world.until("vm1 runs on host3", |world| world.running_on("vm1") == [3]);
 }
 

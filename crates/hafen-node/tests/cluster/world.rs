@@ -70,6 +70,8 @@ pub(crate) struct World {
     pub(crate) fencing_fails: bool,
     /// Whether fence agents never answer.
     pub(crate) fencing_hangs: bool,
+    /// Hosts that greet as a release without the ledger does.
+    pub(crate) without_ledger: BTreeSet<HostId>,
     /// What each host's executor was told last of its watchdog.
     pub(crate) watchdogs: BTreeMap<u32, (bool, u64)>,
     /// Hosts that engines were told to go on without: who said so, and whom.
@@ -109,6 +111,7 @@ impl World {
             longest_turn: Duration::ZERO,
             fencing_fails: false,
             fencing_hangs: false,
+            without_ledger: BTreeSet::new(),
             watchdogs: BTreeMap::new(),
             proceeded: Vec::new(),
             exits: Vec::new(),
@@ -409,7 +412,8 @@ impl World {
             };
             let (member, boot) = (state.member, Incarnation(state.boot));
             match output {
-                Output::Bus(transmission) => {
+                Output::Bus(mut transmission) => {
+                    self.hide_ledger(host, &mut transmission);
                     let now = self.now();
                     if let Transmission::ProceedWithout(hosts) = &transmission {
                         self.proceeded.push((host.0, hosts.clone()));

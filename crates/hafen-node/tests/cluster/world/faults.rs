@@ -53,6 +53,17 @@ impl World {
         }
     }
 
+    /// Renames the field by which a greeting tells of the ledger, so that it is missing.
+    pub(super) fn hide_ledger(&self, host: HostId, transmission: &mut Transmission) {
+        const FIELD: &[u8] = b"has_ledger";
+        if self.without_ledger.contains(&host)
+            && let Transmission::Multicast(frame) = transmission
+            && let Some(at) = frame.windows(FIELD.len()).position(|window| window == FIELD)
+        {
+            frame[at] = b'x';
+        }
+    }
+
     /// Stops a host's daemon as SIGSTOP does.
     pub(crate) fn hang(&mut self, host: u32) {
         self.hosts.get_mut(&HostId(host)).expect("a host").hung = Some(VecDeque::new());
