@@ -3,6 +3,7 @@
 mod attributes;
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -27,6 +28,8 @@ pub struct Plan {
     pub have_quorum: bool,
     /// Whether it stops what it runs because it has none.
     pub stops_all: bool,
+    /// For each managed remote node that is connected: the resources that have yet to be probed there, by this plan or a later one.
+    pub unprobed: BTreeMap<String, Vec<String>>,
     /// The ids of the nodes that the pseudo-action `maintenance_nodes` tells, and whether each is in maintenance now.
     pub maintenance: Vec<(String, bool)>,
     /// The attributes of the graph's root element.

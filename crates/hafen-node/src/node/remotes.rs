@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_ownership::{Claim, Role};
 use hafen_protocol::HostId;
 use hafen_protocol::message::{Execute, OperationResult};
 use hafen_protocol::remote::{
@@ -278,10 +279,12 @@ impl Node {
         let Some(status) = self.replica.hosts.get(&order.host).map(|record| &record.status) else { return };
         let Some(remote) = status.remotes.get(name) else { return };
         remote.link.clone().write(order);
-        // Only before the last stop of a healthy connection has the scheduler probed and stopped everything, and only with quorum.
+        // A node is empty only after the last stop of a healthy connection, with quorum, and with an answer to every probe.
         let goes_on = starts(plan, name) || plan.actions.iter().any(|action| fenced(action) == Some(name));
+        let is_unknown = |id: &String| remote.status.claims.claim(id, Role::Started) == Claim::Unknown;
         if order.task == "stop"
             && !goes_on
+            && !plan.unprobed.get(name).into_iter().flatten().any(is_unknown)
             && self.may_hand_over()
             && !self.replica.connection_has_failed(name)
         {

@@ -128,6 +128,34 @@ fn a_stopped_connection_empties_its_node_which_is_not_fenced_when_a_host_dies() 
     assert_eq!(state(&mut world, survivor), "offline");
 }
 
+#[test]
+fn a_node_whose_connection_stops_before_its_probes_does_not_count_as_empty() {
+    let gate = r#"<primitive id="gate" class="ocf" provider="test" type="vm"><meta_attributes id="gate-m">
+        <nvpair id="gate-r" name="target-role" value="Started"/></meta_attributes></primitive>"#;
+    let mut world = with(&format!("{REMOTE}{gate}"));
+    (1..=3).for_each(|host| world.power_off(HostId(host)));
+    world.pass(10_000);
+    world.agents.slow.insert(("far".into(), "start".into()), 5_000);
+    world.ran.clear();
+    (1..=3).for_each(|host| world.boot(HostId(host)));
+    world.until("the connection starts", |world| touched(world, "far"));
+    // The connection keeps its host, but may not start any more. That makes its probes impossible, and stops it.
+    let xml = r#"<rsc_order id="after-gate" first="gate" then="far"/>"#.to_owned();
+    let stop = Edit::ResourceMeta {
+        resource: "gate".into(),
+        name: "target-role".into(),
+        value: Some("Stopped".into()),
+    };
+    change(&mut world, vec![stop, Edit::Create { section: "constraints".into(), xml }]);
+    world.pass(60_000);
+    assert!(
+        running_on(&world, "far").is_empty() && world.agents.on_remotes.contains("vm1@far"),
+        "{}",
+        world.story()
+    );
+    assert!(running_on(&world, "vm1").is_empty(), "{}", world.story());
+}
+
 fn restarted_with_unmanaged_guest() -> World {
     let mut world = with(GUEST);
     set_meta(&mut world, "machine", "is-managed", "false");

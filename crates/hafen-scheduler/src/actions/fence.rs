@@ -210,6 +210,8 @@ impl<'a> Cluster<'a> {
             match known.requires {
                 Requires::Nothing => {}
                 Requires::Fencing | Requires::Unfencing => self.order_actions(fencing, action, ORDERED),
+                // Waiting for a fencing that cannot run would stop a healthy connection or device.
+                Requires::Quorum if self.is_unrelated_to_remote(resource, target) => {}
                 Requires::Quorum => {
                     // It may be active on a node of which nothing is known.
                     if known.task == Task::Start
@@ -227,6 +229,12 @@ impl<'a> Cluster<'a> {
         for &demote in fenceable.demotes.get(&target).into_iter().flatten() {
             self.imply_demote(fencing, demote);
         }
+    }
+
+    /// Whether a resource can neither run on a managed remote node nor is the connection to it.
+    fn is_unrelated_to_remote(&self, resource: ResourceId, node: NodeIndex) -> bool {
+        let link = self.node(node).link;
+        link.is_managed && self.needs_member(resource) && link.connection != Some(resource)
     }
 
     /// Whether a resource's state on a node is known; any instance of an anonymous clone will do.

@@ -47,6 +47,8 @@ impl<T> Deref for Sealed<T> {
 pub(crate) struct Catalogue {
     /// Actions that belong to no resource.
     free_actions: Vec<ActionId>,
+    /// The resources that are to be looked for on managed remote nodes, even if this plan cannot do it.
+    unprobed: Vec<(NodeIndex, ResourceId)>,
     /// The names of tasks that only agents know.
     task_names: Vec<String>,
     /// The configured settings of each resource's operations, by task and interval in milliseconds.

@@ -1,5 +1,7 @@
 //! Probes: finding out what runs where nothing is known.
 
+use std::collections::BTreeMap;
+
 use crate::model::{ActionId, Cluster, Discovery, NodeIndex, ResourceId, Role, Task, Variant};
 use crate::order::{End, relation};
 
@@ -101,6 +103,20 @@ impl<'a> Cluster<'a> {
         }
     }
 
+    /// The value of `Plan::unprobed`.
+    pub(crate) fn unprobed_by_node(&self) -> BTreeMap<String, Vec<String>> {
+        let mut by_node: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        for &(node, resource) in &self.catalogue.unprobed {
+            by_node.entry(self.node(node).uname.clone()).or_default().push(self.resource_ref(resource).id);
+        }
+        by_node
+    }
+
+    /// Whether a resource can run only on a member of the cluster.
+    pub(super) fn needs_member(&self, resource: ResourceId) -> bool {
+        self.rsc(resource).stonith_device || self.rsc(resource).is_connection()
+    }
+
     /// Whether a resource is to be looked for on a node.
     fn is_looked_for(&self, resource: ResourceId, node: NodeIndex, probing: &Probing) -> bool {
         let (known, place) = (self.rsc(resource), self.node(node));
@@ -110,8 +126,7 @@ impl<'a> Cluster<'a> {
         {
             return false;
         }
-        let needs_member = || known.stonith_device || known.is_connection();
-        if place.remote && (needs_member() || place.guest && self.guest_in(resource).is_some()) {
+        if place.remote && (self.needs_member(resource) || place.guest && self.guest_in(resource).is_some()) {
             return false;
         }
         let confined = |by: ResourceId| probing.exclusive[by.0 as usize];
@@ -154,7 +169,13 @@ impl<'a> Cluster<'a> {
         node: NodeIndex,
         probing: &Probing,
     ) -> Option<ActionId> {
-        if !self.is_looked_for(resource, node, probing) || self.waits_for_guest(resource, node) {
+        if !self.is_looked_for(resource, node, probing) {
+            return None;
+        }
+        if self.node(node).link.is_managed {
+            self.catalogue.unprobed.push((node, resource));
+        }
+        if self.waits_for_guest(resource, node) {
             return None;
         }
         let (known, top) = (self.rsc(resource), self.top_of(resource));

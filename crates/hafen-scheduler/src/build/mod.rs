@@ -52,6 +52,7 @@ impl<'a> Cluster<'a> {
             have_quorum: self.properties.have_quorum,
             stops_all: !self.properties.have_quorum
                 && matches!(self.properties.no_quorum, NoQuorumPolicy::Stop | NoQuorumPolicy::Demote),
+            unprobed: self.unprobed_by_node(),
             maintenance: self.maintenance_changes(),
             parameters: self.graph_parameters(),
             warnings: self.warnings.clone(),

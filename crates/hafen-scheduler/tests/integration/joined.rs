@@ -4,7 +4,7 @@ use hafen_cib::Cib;
 use hafen_scheduler::budget::{Timings, budget};
 use hafen_scheduler::capacity::Capacity;
 use hafen_scheduler::explain::explain;
-use hafen_scheduler::{Fate, forecast, planned_on_return, preview, protection};
+use hafen_scheduler::{Action, Fate, forecast, planned_on_return, preview, protection, schedule};
 
 const NOW: u64 = 1_700_000_000;
 const DUMMY: &str = r#"class="ocf" provider="pacemaker" type="Dummy""#;
@@ -258,4 +258,21 @@ fn it_is_known_what_waits_for_a_node() {
     let cib = Cluster { far: "offline", vm_runs: false, ..Cluster::new() }.cib();
     let found = planned_on_return(&cib, NOW, &["far", "inner"]);
     assert_eq!(found, [("app".into(), "inner".into()), ("web".into(), "far".into())].into());
+}
+
+#[test]
+fn a_guest_that_cannot_be_stopped_holds_up_no_other_connection_or_device() {
+    let on_b = r#"<node id="2" uname="b" type="member">"#;
+    let start = r#"operation_key="vm_start_0" operation="start" call-id="1" rc-code="#;
+    let xml = Cluster::new().cib().to_xml();
+    assert!(xml.contains(on_b) && xml.contains(start), "{xml}");
+    let xml = xml
+        .replace(on_b, &format!("{on_b}{}", set("instance_attributes", "b", "maintenance", "true")))
+        .replace(&format!(r#"{start}"0""#), &format!(r#"{start}"1""#));
+    let plan = schedule(&Cib::parse(&xml).expect("a CIB"), NOW);
+    // Histories without a digest restart.
+    let keys: Vec<_> = plan.actions.iter().map(Action::operation_key).collect();
+    for start in ["far_start_0", "web_start_0", "power_start_0"] {
+        assert!(keys.contains(&start.into()), "{keys:?}");
+    }
 }
