@@ -163,4 +163,29 @@ mod tests {
         std::os::unix::fs::symlink("/usr/sbin/hafen", paths.at("/proc/7/exe")).unwrap();
         assert!(!pacemaker_runs(&paths));
     }
+
+    #[test]
+    fn pacemaker_is_killed_without_a_chance_to_stop_resources() {
+        use std::os::unix::process::ExitStatusExt;
+        let root = tempfile::tempdir().unwrap();
+        let paths = Paths::new(root.path());
+        let start = |name: &str, program: &str| {
+            let child = std::process::Command::new("sleep").arg("60").spawn().unwrap();
+            let folder = paths.at(format!("/proc/{}", child.id()));
+            disk::write_whole(&folder.join("comm"), name.as_bytes(), 0o644).unwrap();
+            std::os::unix::fs::symlink(program, folder.join("exe")).unwrap();
+            child
+        };
+        let children = [
+            start("pacemakerd", "/usr/sbin/pacemakerd"),
+            start("pacemaker-execd", "/usr/lib/pacemaker/pacemaker-execd"),
+            start("pacemakerd", "/usr/sbin/hafen"),
+        ];
+        let killed = kill_pacemaker(&paths);
+        let signals = children.map(|mut child| {
+            hafen_sys::kill_process(child.id(), hafen_sys::Signal::TERM).unwrap();
+            child.wait().unwrap().signal()
+        });
+        assert_eq!((killed.unwrap(), signals), (2, [Some(9), Some(9), Some(15)]));
+    }
 }

@@ -106,6 +106,18 @@ fn a_copy_has_nothing_in_common_with_its_original() {
     }
 }
 
+#[test]
+fn a_new_guest_can_report_a_panic_and_discards_only_on_thin_disks() {
+    for discards in [false, true] {
+        let sizes = Sizes { memory_mib: 64, max_memory_mib: 64, cpus: 1 };
+        let recipe = Recipe { name: "web".into(), sizes, discards, ..Recipe::default() };
+        let made = recipe.guest(Hypervisor::Kvm, true, &[("/a".into(), "raw".into())], Identities(1));
+        let text = made.expect("made").text;
+        assert!(text.contains("<panic ") && text.contains("<rng "), "{text}");
+        assert_eq!(text.contains("unmap"), discards, "{text}");
+    }
+}
+
 fn domain_with(top: &str, devices: &str) -> Guest {
     guest(&format!(
         "<domain type='kvm'><name>a</name><memory unit='MiB'>64</memory>{top}<devices>{devices}</devices></domain>"
