@@ -105,6 +105,16 @@ impl World {
                 lost.push((host.id, host.boot));
             }
         }
+        // A host without the vote of the quorum device has obeyed its coordinator until now.
+        let obeyed = |id: &HostId| {
+            self.coordinator_in_ring(*id)
+                .is_some_and(|one| one != *id && lost.iter().any(|(host, _)| *host == one))
+        };
+        let without_vote =
+            self.hosts.values().filter(|host| host.without_quorum_us.is_some_and(|since| since < now_us));
+        for id in without_vote.map(|host| host.id).filter(obeyed).collect::<Vec<_>>() {
+            self.disturbed(id);
+        }
         let by_watchdog = self.options.configuration.how == Fencing::Watchdogs;
         let within_ms = if by_watchdog {
             self.options.daemon_restart_timeout_ms + WATCHDOG_MS + RESET_MARGIN_MS
@@ -163,11 +173,12 @@ impl World {
 
     /// Whether the coordinator of a host's view is in its ring, and has quorum.
     fn obeys_quorum(&self, id: HostId) -> bool {
-        let coordinator = self.hosts.get(&id).and_then(|host| host.node()?.membership().coordinator);
-        coordinator.is_some_and(|coordinator| {
-            self.quorum.ring(coordinator.host) == self.quorum.ring(id)
-                && self.quorum.is_quorate(coordinator.host)
-        })
+        self.coordinator_in_ring(id).is_some_and(|coordinator| self.quorum.is_quorate(coordinator))
+    }
+
+    fn coordinator_in_ring(&self, id: HostId) -> Option<HostId> {
+        let coordinator = self.hosts.get(&id)?.node()?.membership().coordinator?.host;
+        (self.quorum.ring(coordinator) == self.quorum.ring(id)).then_some(coordinator)
     }
 
     /// Something other than a ring changed what counts: it is told where it makes a difference.
