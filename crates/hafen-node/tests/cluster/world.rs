@@ -70,7 +70,7 @@ pub(crate) struct World {
     pub(crate) fencing_fails: bool,
     /// Whether fence agents never answer.
     pub(crate) fencing_hangs: bool,
-    /// Hosts that greet as a release without the ledger does.
+    /// Hosts whose hello is that of a release without the ledger.
     pub(crate) without_ledger: BTreeSet<HostId>,
     /// What each host's executor was told last of its watchdog.
     pub(crate) watchdogs: BTreeMap<u32, (bool, u64)>,

@@ -53,7 +53,7 @@ impl World {
         }
     }
 
-    /// Renames the field by which a greeting tells of the ledger, so that it is missing.
+    /// Renames the field `has_ledger` in a hello, so that it is missing.
     pub(super) fn hide_ledger(&self, host: HostId, transmission: &mut Transmission) {
         const FIELD: &[u8] = b"has_ledger";
         if self.without_ledger.contains(&host)
