@@ -21,6 +21,7 @@ mod election;
 mod failed_stops;
 mod fence;
 mod fencing_report;
+mod graph;
 mod greeting;
 mod handovers;
 mod holding;

@@ -3,13 +3,14 @@
 //! A busy resource holds up its own unit and what is tied to it. Everything else goes ahead. No healthy resource is stopped for a
 //! move or a restart whose start has to wait.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use hafen_protocol::message::ResourceHistory;
 use hafen_protocol::{CopyOnChange, HostId};
 use hafen_scheduler::{Action, ActionKind, Plan};
 
 use super::Node;
+use super::graph::{Graph, with_inputs};
 use super::in_flight::{FENCING, Operation};
 use crate::dependencies::Dependencies;
 use crate::history;
@@ -52,44 +53,6 @@ struct Busy<'a> {
     dependents: BTreeSet<&'a str>,
     primaries: BTreeSet<&'a str>,
     ordered_before: BTreeSet<&'a str>,
-}
-
-/// The edges of a plan, in both directions.
-struct Graph<'a> {
-    plan: &'a Plan,
-    followers: BTreeMap<u32, Vec<u32>>,
-}
-
-impl<'a> Graph<'a> {
-    fn of(plan: &'a Plan) -> Self {
-        let mut followers: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
-        for action in &plan.actions {
-            action.inputs.iter().for_each(|input| followers.entry(*input).or_default().push(action.id));
-        }
-        Graph { plan, followers }
-    }
-
-    /// These actions, and all that wait for them.
-    fn with_followers(&self, ids: impl IntoIterator<Item = u32>) -> BTreeSet<u32> {
-        closure(ids, |id| self.followers.get(&id))
-    }
-
-    /// These actions, and all that they wait for.
-    fn with_inputs(&self, ids: impl IntoIterator<Item = u32>) -> BTreeSet<u32> {
-        closure(ids, |id| self.plan.action(id).map(|action| &action.inputs))
-    }
-}
-
-fn closure<'a>(
-    ids: impl IntoIterator<Item = u32>,
-    next: impl Fn(u32) -> Option<&'a Vec<u32>>,
-) -> BTreeSet<u32> {
-    let (mut open, mut found): (Vec<u32>, _) = (ids.into_iter().collect(), BTreeSet::new());
-    while let Some(id) = open.pop() {
-        open.extend(next(id).filter(|_| found.insert(id)).into_iter().flatten());
-        found.insert(id);
-    }
-    found
 }
 
 impl Node {
@@ -272,7 +235,7 @@ impl Node {
         let (early, others): (Vec<&Action>, Vec<&Action>) = free.iter().partition(|action| is_early(action));
         let is_goal =
             |action: &&Action| !matches!(action.kind, ActionKind::Pseudo { .. }) && action.task() != "notify";
-        let needed = graph.with_inputs(others.into_iter().filter(is_goal).map(|action| action.id));
+        let needed = with_inputs(graph.plan, others.into_iter().filter(is_goal).map(|action| action.id));
         early.into_iter().map(|action| action.id).filter(|id| !needed.contains(id)).collect()
     }
 }

@@ -11,6 +11,7 @@ use hafen_protocol::remote::{
 use hafen_scheduler::{Action, ActionKind, FenceAction, Plan};
 
 use super::Node;
+use super::graph::with_inputs;
 use super::replicated::InOrder;
 use crate::driver::probe_of;
 use crate::history;
@@ -41,15 +42,6 @@ fn fenced(action: &Action) -> Option<&str> {
 
 fn starts(plan: &Plan, resource: &str) -> bool {
     plan.actions.iter().any(|action| operation(action) == Some((resource, "start")))
-}
-
-/// These actions, and all that they wait for.
-fn with_inputs(plan: &Plan, mut open: Vec<u32>) -> BTreeSet<u32> {
-    let mut all = BTreeSet::new();
-    while let Some(id) = open.pop() {
-        open.extend(plan.action(id).filter(|_| all.insert(id)).into_iter().flat_map(|action| &action.inputs));
-    }
-    all
 }
 
 impl Node {
@@ -133,7 +125,7 @@ impl Node {
                 || fenced(action).is_some()
                 || probe_of(action).is_some() && action.inputs.is_empty()
         };
-        let kept = with_inputs(plan, plan.actions.iter().filter(is_first).map(|action| action.id).collect());
+        let kept = with_inputs(plan, plan.actions.iter().filter(is_first).map(|action| action.id));
         plan.actions.retain(|action| kept.contains(&action.id));
     }
 
@@ -197,7 +189,7 @@ impl Node {
             };
             let mut stops: BTreeSet<u32> =
                 plan.actions.iter().filter(is_stop).map(|action| action.id).collect();
-            stops.retain(|stop| !with_inputs(plan, vec![*stop]).contains(&fencing));
+            stops.retain(|stop| !with_inputs(plan, [*stop]).contains(&fencing));
             if let Some(action) = plan.actions.iter_mut().find(|action| action.id == fencing) {
                 stops.retain(|stop| !action.inputs.contains(stop));
                 action.inputs.extend(stops);
