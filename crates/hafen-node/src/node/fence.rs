@@ -193,7 +193,10 @@ impl Node {
         if let Some(name) = self.replica.remote_name(target).filter(|_| !self.may_hand_over()) {
             return Err(format!("without quorum {name} is not fenced"));
         }
-        let cause = self.fencing_cause(target);
+        let cause = match action {
+            FenceAction::On => "it must be unfenced before it runs resources".to_owned(),
+            FenceAction::Off | FenceAction::Reboot => self.fencing_cause(target),
+        };
         match self.order_fencing(target, action.as_str(), cause, (None, transition_key)) {
             true => Ok(()),
             false => Err(format!("{} cannot be fenced now", self.replica.uname(target))),

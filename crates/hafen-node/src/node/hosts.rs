@@ -52,7 +52,7 @@ impl Node {
         self.unknown_host().filter(|_| self.all_have_ledger())
     }
 
-    /// Why a start or promote is not sent: it may be running on an unknown host, which the ledger cannot be told of.
+    /// Why a start or promote is not sent: it may be running on an unknown host that is not in the ledger.
     pub(super) fn unknown_host_forbids(&self, order: &Execute) -> Option<String> {
         let (_, uname) = self.unknown_host()?;
         let is_limited = self.replica.rule_for(order).limit.is_some();
@@ -209,8 +209,8 @@ impl Node {
         let unknown = self.unknown_hosts().filter(|_| self.is_coordinator() && !self.all_have_ledger());
         let unknown = unknown.map(|(_, uname)| {
             format!(
-                "{uname} is in Corosync's list, but no member knows what it runs, so no VM is started. Start {uname}, or upgrade \
-                 Hafen on the other hosts"
+                "{uname} is in Corosync's list, but no member knows what it runs, so nothing that may run only once is started \
+                 or promoted. Start {uname}, or upgrade Hafen on the other hosts"
             )
         });
         if wanted.is_empty() { Vec::new() } else { kept.map(line).chain(unknown).collect() }

@@ -1,22 +1,49 @@
 //! A host that leaves in good order.
 //!
-//! It counts as off only if the ownership ledger has no claim for it. Otherwise it stays on record with its claims, as in
+//! It is probed first, and counts as off only if the ownership ledger has no claim for it. Otherwise it stays on record with its claims, as in
 //! maintenance mode, and nothing that it may run starts elsewhere.
+
+use std::collections::BTreeSet;
 
 use hafen_ownership::{Claim, Role};
 use hafen_protocol::client::LEFT_RUNNING;
 use hafen_protocol::message::Message;
 use hafen_protocol::{HostId, MemberId};
+use hafen_scheduler::{Action, Plan};
 
 use super::Node;
+use super::graph::Graph;
 use super::log::Cause;
 use super::replicated::InOrder;
 use crate::api::Output;
+use crate::driver::probe_of;
 use crate::replica::{HostRecord, HostState};
 use crate::testing::Mistake;
 use crate::{events, history};
 
 impl Node {
+    /// Lets a host's shutdown wait for its probes, which Pacemaker's rules do not. It would count as off with whatever they find.
+    pub(super) fn probe_before_leaving(&self, plan: &mut Plan) {
+        let shutdowns = plan.actions.iter().filter(|action| action.task() == "do_shutdown");
+        let shutdowns: Vec<(u32, HostId)> = shutdowns
+            .filter_map(|action| Some((action.id, self.replica.host_by_name(&action.node.as_ref()?.uname)?)))
+            .collect();
+        for (shutdown, host) in shutdowns {
+            let later = Graph::of(plan).with_followers([shutdown]);
+            let is_awaited = |action: &&Action| {
+                action.router.is_none()
+                    && probe_of(action).is_some_and(|(at, _)| at == host)
+                    && !later.contains(&action.id)
+            };
+            let mut inputs: BTreeSet<u32> =
+                plan.actions.iter().filter(is_awaited).map(|action| action.id).collect();
+            if let Some(action) = plan.actions.iter_mut().find(|action| action.id == shutdown) {
+                inputs.extend(&action.inputs);
+                action.inputs = inputs.into_iter().collect();
+            }
+        }
+    }
+
     /// Why a host must stay although the plan lets it leave.
     pub(super) fn cannot_leave(&mut self, host: HostId) -> Option<String> {
         let HostRecord { uname: name, status, .. } = self.replica.hosts.get(&host)?;

@@ -149,6 +149,7 @@ impl Node {
         let mut plan = self.plan_around_failed_migrations(&mut cib, self.now.epoch_seconds());
         self.ask_remotes_first(&mut plan);
         self.skip_waits_for_room(&mut plan);
+        self.probe_before_leaving(&mut plan);
         self.planner.has_held_back = self.hold_back(&mut plan, operations);
         self.look_first(&mut plan);
         #[cfg(feature = "mistakes")]

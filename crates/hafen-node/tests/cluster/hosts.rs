@@ -71,8 +71,8 @@ fn confirm_off(world: &mut World, host: &str) {
 
 /// host3 is off, and has never heard of host4, which runs vm1. Each of the two has quorum alone, and they cannot reach each other.
 fn joined_while_host3_was_off() -> World {
-    let there =
-        r#"<constraints><rsc_location id="there" rsc="vm1" node="host4" score="INFINITY"/></constraints>"#;
+    let there = r#"<constraints><rsc_location id="there" rsc="vm1" node="host4" score="INFINITY"/>
+<rsc_order id="after" first="vm1" then="vm2"/></constraints>"#;
     let mut world = World::dark(3, &MACHINES.replace("<constraints/>", there), |bus| bus.two_node = true);
     (1..=3).for_each(|host| world.boot(HostId(host)));
     world.until("three", |world| settled(world, 1));
@@ -116,6 +116,19 @@ fn beside_a_release_without_the_ledger_an_unknown_host_holds_starts_back() {
     world.start_daemon(HostId(3));
     ["host1", "host2", "host4"].into_iter().for_each(|host| confirm_off(&mut world, host));
     world.until("vm1 runs on host3", |world| world.running_on("vm1") == [3]);
+}
+
+#[test]
+fn nothing_is_stopped_for_a_restart_that_an_unknown_host_would_hold_back() {
+    let mut world = joined_while_host3_was_off();
+    world.without_ledger.insert(HostId(3));
+    world.boot(HostId(3));
+    world.appears(3, "vm2");
+    ["host1", "host2"].into_iter().for_each(|host| confirm_off(&mut world, host));
+    world.pass(60_000);
+    assert_eq!(world.running_on("vm2"), [3], "{}", world.story());
+    // The start and the monitor of vm1, and the restart of vm2.
+    assert!(world.story().contains("host3 plan transition 2 has 4 steps"), "{}", world.story());
 }
 
 #[test]

@@ -194,3 +194,48 @@ fn a_minority_with_only_watchdogs_does_not_proceed_without_the_majority() {
         matches!(&world.replies[&request], Reply::Failed(failure) if failure.message.contains("watchdog"))
     );
 }
+
+/// Hafen is stopped on host2, where somebody has started vm1, while the cluster waits for host3.
+fn stopped_before_the_first_plan(cib: &str, fencing_fails: bool) -> World {
+    let mut world = World::dark(3, cib, |_| ());
+    world.fencing_fails = fencing_fails;
+    (1..=2).for_each(|host| world.boot(HostId(host)));
+    world.appears(2, "vm1");
+    world.agents.slow.insert(("vm1".to_owned(), "monitor".to_owned()), 2_000);
+    world.pass(5_000);
+    world.ask(2, Request::Shutdown);
+    world.pass(1_000);
+    world.boot(HostId(3));
+    world.pass(90_000);
+    assert_eq!(world.status(1).hosts[1].reason, "it left in good order", "{}", world.story());
+    world
+}
+
+#[test]
+fn a_host_that_stops_hafen_at_once_is_probed_before_it_counts_as_off() {
+    let world = stopped_before_the_first_plan(MACHINES, false);
+    assert!(matches!(running_on(&world, "vm1")[..], [1 | 3]), "{}", world.story());
+}
+
+#[test]
+fn a_host_is_probed_and_leaves_while_unfencing_fails() {
+    let meta = r#"<meta_attributes id="switch-m"><nvpair id="switch-p" name="provides" value="unfencing"/></meta_attributes>"#;
+    let cib = MACHINES.replace(r#"type="fence_test">"#, &format!(r#"type="fence_test">{meta}"#));
+    let world = stopped_before_the_first_plan(&cib, true);
+    assert_eq!((count(&world, "stop", "vm1"), running_on(&world, "vm1")), (1, vec![]), "{}", world.story());
+    assert!(world.story().contains("fences host3 (on) (it must be unfenced"), "{}", world.story());
+}
+
+#[test]
+fn a_host_that_stops_hafen_before_the_cluster_starts_does_not_count_as_off() {
+    let mut world = World::dark(5, MACHINES, |_| ());
+    world.fencing_fails = true;
+    (1..=2).for_each(|host| world.boot(HostId(host)));
+    world.pass(5_000);
+    world.appears(2, "vm1");
+    stop_hafen(&mut world, 2);
+    world.pass(5_000);
+    (3..=5).for_each(|host| world.boot(HostId(host)));
+    world.pass(120_000);
+    assert_eq!(running_on(&world, "vm1"), [2], "{}", world.story());
+}
