@@ -161,8 +161,15 @@ impl Node {
         }
     }
 
-    /// Whether a fencing that has not begun is needless, because its lost target is back with its state. The DLM waits for the
-    /// fencing of every host that it has lost.
+    /// Whether the target of a plan's fencing has been confirmed off since the order. A reboot would switch it on.
+    fn is_overtaken(&self, start: &FenceStart) -> bool {
+        let is_planned = start.origin.is_none() && start.action != "on";
+        let state = self.replica.hosts.get(&start.target).map(|record| &record.state);
+        is_planned && state == Some(&HostState::Down { proof: Some(ProofLevel::Human) })
+    }
+
+    /// Whether a fencing that has not begun is needless, because its lost target is confirmed off, or is back with its state. The DLM
+    /// waits for the fencing of every host that it has lost.
     #[must_use]
     pub fn is_fencing_needless(&self, start: &FenceStart) -> bool {
         let record = self.replica.hosts.get(&start.target);
@@ -170,7 +177,8 @@ impl Node {
             record.is_some_and(|one| one.state == HostState::Member && one.boot_id == start.target_boot);
         let has_dlm =
             || self.replica.cib().primitives().any(|one| matches!(one.agent_type(), "dlm" | "controld"));
-        matches!(start.reason, Some(FenceReason::Lost | FenceReason::Split)) && is_back && !has_dlm()
+        let was_lost = matches!(start.reason, Some(FenceReason::Lost | FenceReason::Split));
+        was_lost && is_back && !has_dlm() || self.is_overtaken(start)
     }
 
     /// Whether the last plan wanted a host fenced that no device would fence.
@@ -334,6 +342,11 @@ impl Node {
     /// A fencing begins; the member that does it hands it to its shell, unless nobody can.
     pub(super) fn fence_started(&mut self, in_order: InOrder, start: FenceStart) {
         self.planner.operator_fencings.remove(&start.target);
+        // A release without the ledger would record it, and all members must come to the same state.
+        if self.is_overtaken(&start) && self.all_have_ledger() {
+            self.release_after_fencing(&start, &Outcome::Done);
+            return;
+        }
         if self.replica.fencings.values().any(|under_way| under_way.target == start.target) {
             if let Some(key) = &start.transition_key {
                 let text = format!("{} is being fenced already", start.target_uname);

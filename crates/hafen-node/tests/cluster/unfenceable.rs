@@ -86,3 +86,40 @@ fn hosts_that_were_removed_begin_nothing_together() {
     }
     world.until("they begin", |world| !world.ran.is_empty());
 }
+
+fn confirm_host5(world: &mut World) {
+    world.ask(2, Request::ConfirmOff { host: "host5".to_owned(), origin: "a test".to_owned() });
+}
+
+#[test]
+fn an_order_to_fence_is_dropped_if_a_confirmation_overtakes_it() {
+    let mut world = five(&MACHINES.replace("host1 host2 host3", "host1 host2 host3 host4 host5"));
+    world.fencing_fails = true;
+    world.power_off(HostId(5));
+    world.until("an attempt has failed", |world| {
+        world.events.iter().any(|event| event.kind == "fence-failed")
+    });
+    world.pass(300);
+    // The coordinator orders the next attempt before it reads the confirmation.
+    world.hang(1);
+    world.ask(1, Request::Status);
+    confirm_host5(&mut world);
+    world.pass(5_000);
+    world.events.clear();
+    world.resume(1);
+    world.until("it settles", |world| settled(world, 1));
+    assert!(world.events.iter().all(|event| event.kind != "fence-start"), "{}", world.story());
+}
+
+#[test]
+fn a_fencing_that_waits_for_its_delay_is_called_off_by_a_confirmation() {
+    let mut world = five(&MACHINES.replace("host1 host2 host3", "host1 host2 host3 host4 host5"));
+    world.fencing_hangs = true;
+    world.power_off(HostId(5));
+    world.until("it has begun", |world| !world.node(1).replica().fencings.is_empty());
+    let start = world.node(1).replica().fencings.values().next().cloned().expect("a fencing");
+    assert!(!world.node(start.by.host.0).is_fencing_needless(&start));
+    confirm_host5(&mut world);
+    world.pass(1_000);
+    assert!(world.node(start.by.host.0).is_fencing_needless(&start), "{}", world.story());
+}
