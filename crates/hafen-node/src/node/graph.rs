@@ -1,4 +1,4 @@
-//! What the actions of a plan wait for.
+//! The dependencies between the actions of a plan.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -287,7 +287,7 @@ impl Node {
     /// A machine that is told to start runs nothing yet.
     pub(super) fn machine_ordered(&mut self, in_order: InOrder, order: &Execute) {
         if order.task == "start" {
-            self.guest_is_off(in_order, &order.resource, order.ordered_at * 1000);
+            self.guest_is_off(in_order, order, order.ordered_at * 1000);
         }
     }
 
@@ -322,13 +322,14 @@ impl Node {
                 );
             }
         } else if (order.task.as_str(), result.rc, result.op_status) == ("stop", 0, 0) {
-            self.guest_is_off(in_order, &order.resource, result.ended_wall_ms);
+            self.guest_is_off(in_order, order, result.ended_wall_ms);
         }
     }
 
     /// The stop that ends a live migration leaves the guest running, also where its target is lost.
-    fn guest_is_off(&mut self, in_order: InOrder, machine: &str, wall_ms: u64) {
-        let guest = self.replica.guest_in(machine).filter(|_| !self.replica.may_be_active(machine));
+    fn guest_is_off(&mut self, in_order: InOrder, order: &Execute, wall_ms: u64) {
+        let machine = &order.resource;
+        let guest = self.replica.guest_in(machine).filter(|_| self.replica.is_machine_off(machine, order));
         if let Some(guest) = guest.map(str::to_owned) {
             self.replica.change(in_order).remote_is_off(&guest, None, wall_ms);
             self.local.mark_dirty();

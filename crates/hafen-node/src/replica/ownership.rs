@@ -4,7 +4,9 @@
 //! depends on quorum or on the plan is written into the order by the coordinator ([`Waiver`]).
 
 use hafen_cib::views::{Resource, ResourceKind};
-use hafen_ownership::{Act, Claims, LostSites, Operation, Permit, Rule, Site, Standing as Trust};
+use hafen_ownership::{
+    Act, Claim, Claims, LostSites, Operation, Permit, Role, Rule, Site, Standing as Trust,
+};
 use hafen_protocol::HostId;
 use hafen_protocol::message::Execute;
 use hafen_protocol::remote::Closed;
@@ -14,6 +16,16 @@ use super::{HostRecord, HostState, Replica, Standing};
 
 /// An order that the ledger has refused, with the hosts and remote nodes in its way.
 pub(crate) type Refused = hafen_ownership::Refusal<Execute, HostId>;
+
+/// The resource that the sites are checked for: that of the order, or the machine of a guest node.
+#[derive(Clone, Copy)]
+struct Subject<'a> {
+    resource: &'a str,
+    /// No location constraint limits its `resource-discovery`.
+    is_probed: bool,
+    is_in_bundle: bool,
+    order: &'a Execute,
+}
 
 /// A circumstance of a start or promote that only the coordinator knows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -167,10 +179,8 @@ impl Replica {
 
     fn sites<'a>(&'a self, order: &Execute, no_claims: &'a Claims) -> Vec<Site<'a, HostId>> {
         let properties = self.properties();
-        let resource = self.cib().resource(base_name(&order.resource));
-        let is_in_bundle =
-            resource.is_some_and(|one| lineage(one).any(|outer| outer.kind() == ResourceKind::Bundle));
-        let is_probed = self.is_probed_everywhere(&order.resource);
+        let subject = self.subject(&order.resource, order);
+        let Subject { is_probed, is_in_bundle, .. } = subject;
         let hosts = self.hosts.iter().map(|(&id, record)| {
             let is_assumed_off = record.state == HostState::Unseen && !properties.startup_fencing;
             // Without fencing, plans do not wait for the probes of a host whose daemon is away.
@@ -183,17 +193,33 @@ impl Replica {
             }
         });
         let remotes = self.managed_remotes().into_iter();
-        let remotes =
-            remotes.filter_map(|name| self.remote_site(name, order, (is_probed, is_in_bundle), no_claims));
-        hosts.chain(remotes).collect()
+        hosts.chain(remotes.filter_map(|name| self.remote_site(name, subject, no_claims))).collect()
+    }
+
+    fn subject<'a>(&self, name: &'a str, order: &'a Execute) -> Subject<'a> {
+        let resource = self.cib().resource(base_name(name));
+        let is_in_bundle =
+            resource.is_some_and(|one| lineage(one).any(|outer| outer.kind() == ResourceKind::Bundle));
+        Subject { resource: name, is_probed: self.is_probed_everywhere(name), is_in_bundle, order }
+    }
+
+    /// Whether the VM or container of a guest node runs nowhere, as far as `order` needs to know. A host keeps its claims across a
+    /// restart of its daemon. Those of a remote node can be lost with the host that was connected to it, so it must have been probed.
+    pub(crate) fn is_machine_off(&self, machine: &str, order: &Execute) -> bool {
+        if self.may_be_active(machine) {
+            return false;
+        }
+        let (subject, no_claims) = (self.subject(machine, order), Claims::default());
+        let remotes = self.managed_remotes().into_iter().filter(|name| self.machine_of(name).is_none());
+        let mut sites = remotes.filter_map(|name| self.remote_site(name, subject, &no_claims));
+        !sites.any(|site| site.is_probed && site.claims.claim(machine, Role::Started) == Claim::Unknown)
     }
 
     /// A remote node or guest node. It acts only on a host's call, so its claims stay complete while it is out of reach.
     fn remote_site<'a>(
         &'a self,
         name: &str,
-        order: &Execute,
-        (is_probed, is_in_bundle): (bool, bool),
+        Subject { resource, is_probed, is_in_bundle, order }: Subject<'_>,
         no_claims: &'a Claims,
     ) -> Option<Site<'a, HostId>> {
         let (claims, is_connected) = match self.standing(name) {
@@ -203,14 +229,14 @@ impl Replica {
         };
         let machine = self.machine_of(name);
         let is_off = match machine {
-            Some(machine) => !self.may_be_active(machine),
+            Some(machine) => self.is_machine_off(machine, order),
             None => !self.properties().fencing_enabled && self.connection_has_failed(name),
         };
         let inside = self.properties().remotes.get(name).and_then(|remote| remote.primitive.as_deref());
         let can_run_there = match inside {
-            Some(primitive) => primitive == base_name(&order.resource),
+            Some(primitive) => primitive == base_name(resource),
             None if is_in_bundle || self.last_container(name).is_some() => false,
-            None => machine.is_none() || self.guest_in(&order.resource).is_none(),
+            None => machine.is_none() || self.guest_in(resource).is_none(),
         };
         let is_awaited = match is_connected {
             true => is_probed,
@@ -226,7 +252,7 @@ impl Replica {
     }
 
     /// Whether any site may be running a resource.
-    pub(crate) fn may_be_active(&self, resource: &str) -> bool {
+    fn may_be_active(&self, resource: &str) -> bool {
         self.may_be_active_here(resource) || self.may_be_active_out_of_reach(resource)
     }
 

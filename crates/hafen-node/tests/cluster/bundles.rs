@@ -3,7 +3,7 @@
 use hafen_protocol::HostId;
 use hafen_protocol::client::Edit;
 
-use crate::joined::change;
+use crate::joined::{REMOTE, change};
 use crate::world::World;
 use crate::{MACHINES, running_on, settled};
 
@@ -92,4 +92,46 @@ fn a_container_that_runs_twice_raises_the_alarm() {
     world.pass(30_000);
     assert_eq!(world.status(1).alarms.len(), 1, "{}", world.story());
     assert_eq!(running_on(&world, "box-podman-0").len(), 1);
+}
+
+#[test]
+fn no_replica_is_promoted_while_a_container_may_run_on_a_remote_node_that_nobody_has_asked() {
+    let score = |node: &str, score: u32| {
+        format!(
+            r#"<instance_attributes id="{node}-s"><nvpair id="{node}-d" name="master-db" value="{score}"/></instance_attributes>"#
+        )
+    };
+    let nodes = format!(
+        r#"<nodes><node id="2" uname="host2">{}</node><node id="remote-far" uname="far" type="remote">{}<instance_attributes id="far-i">
+        <nvpair id="far-j" name="hafen-remote" value="00"/></instance_attributes></node></nodes>"#,
+        score("host2", 10),
+        score("far", 100)
+    );
+    let rest = format!(
+        r#"{REMOTE}<bundle id="box"><meta_attributes id="box-m"><nvpair id="box-t" name="container-attribute-target" value="host"/>
+        </meta_attributes><podman image="x" replicas="2" promoted-max="1"/><network control-port="3122"/>{PRIMITIVE}</bundle></resources>
+        <constraints><rsc_location id="l1" rsc="far" node="host1" score="100"/><rsc_location id="l2" rsc="box" node="host2" score="200"/>
+        <rsc_location id="l3" rsc="box" node="far" score="100"/></constraints>"#
+    );
+    let cib = MACHINES.replace("<nodes/>", &nodes).replace("</resources><constraints/>", &rest);
+    let mut world = World::new(3, &cib);
+    world.pass(30_000);
+    let promoted = |world: &World| {
+        done(world).into_iter().filter(|step| step.starts_with("promote")).collect::<Vec<_>>()
+    };
+    assert!(world.agents.on_remotes.contains("box-podman-1@far"), "{}", world.story());
+    assert_eq!(promoted(&world), ["promote db@box-1"], "{}", world.story());
+    // Nobody is left who knows the node. Its connection cannot start before host1 is probed.
+    (2..=3).for_each(|host| world.kill_daemon(HostId(host)));
+    world.power_off(HostId(1));
+    (2..=3).for_each(|host| world.start_daemon(HostId(host)));
+    world.pass(1_000);
+    world.events.clear();
+    world.agents.takes_ms = Some(1_000);
+    world.boot(HostId(1));
+    world.pass(500);
+    world.kill_daemon(HostId(1));
+    world.agents.takes_ms = None;
+    world.pass(10_000);
+    assert_eq!(promoted(&world), ["promote db@box-1"], "{}", world.story());
 }
