@@ -3,7 +3,8 @@
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::SetupError;
 
@@ -13,21 +14,40 @@ pub const PARTIAL_SUFFIX: &str = ".hafen-new";
 pub const FILE_BYTES_MAXIMUM: u64 = 4 << 20;
 
 /// Writes a file as a whole: afterwards the path holds either what it held before or all of `bytes`.
+/// Each writer has a temporary file of its own, so of several at once the last one wins.
 ///
 /// # Errors
 /// When the system refuses; the old content is still there then.
 pub fn write_whole(path: &Path, bytes: &[u8], mode: u32) -> Result<(), SetupError> {
+    static WRITES: AtomicU64 = AtomicU64::new(0);
     let folder = path.parent().unwrap_or(Path::new("/"));
     create_folder(folder, 0o755)?;
-    let mut partial = path.as_os_str().to_owned();
-    partial.push(PARTIAL_SUFFIX);
-    let partial = PathBuf::from(partial);
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    remove_leftovers(folder, &name);
+    let (process, number) = (std::process::id(), WRITES.fetch_add(1, Ordering::Relaxed));
+    let partial = folder.join(format!("{name}.{process}-{number}{PARTIAL_SUFFIX}"));
     let written = write_new(&partial, bytes, mode).and_then(|()| fs::rename(&partial, path));
     if let Err(error) = written {
         let _ = fs::remove_file(&partial);
         return Err(SetupError::system("write", path)(error));
     }
     sync_folder(folder)
+}
+
+/// Removes the temporary files of killed writers. One that cannot be removed disturbs nobody.
+fn remove_leftovers(folder: &Path, name: &str) {
+    let has_ended = |writer: &str| {
+        let process: u32 = writer.strip_prefix('.')?.split_once('-')?.0.parse().ok()?;
+        Some(process != std::process::id() && !Path::new(&format!("/proc/{process}")).exists())
+    };
+    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+        let found = entry.file_name();
+        let writer = found.to_str().and_then(|found| found.strip_prefix(name)?.strip_suffix(PARTIAL_SUFFIX));
+        // Earlier releases did not name the writer.
+        if writer.is_some_and(|writer| writer.is_empty() || has_ended(writer) == Some(true)) {
+            let _ = fs::remove_file(entry.path());
+        }
+    }
 }
 
 fn write_new(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
@@ -147,4 +167,40 @@ pub fn random<const N: usize>() -> Result<[u8; N], SetupError> {
         SetupError::state("the system gives no random numbers", "Look whether /dev/urandom is there")
     })?;
     Ok(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn writers_of_one_file_do_not_disturb_each_other() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let path = &folder.path().join("file");
+        std::thread::scope(|scope| {
+            for byte in 1..=4 {
+                scope.spawn(move || {
+                    for _ in 0..50 {
+                        write_whole(path, &[byte; 4096], 0o600).expect("written");
+                        let found = read(path).expect("read");
+                        assert_eq!(found, [found[0]; 4096]);
+                    }
+                });
+            }
+        });
+        assert_eq!(fs::read_dir(folder.path()).expect("listed").count(), 1);
+    }
+
+    #[test]
+    fn the_next_write_removes_what_a_killed_writer_left() {
+        let folder = tempfile::tempdir().expect("a folder");
+        // Process 1 always runs, and no process ID is as high as the others.
+        let kept = ["file.1-0.hafen-new", "file.99999999-0", "other.99999999-0.hafen-new"];
+        for name in kept.iter().chain(&["file.99999999-0.hafen-new", "file.hafen-new"]) {
+            fs::write(folder.path().join(name), "half").expect("written");
+        }
+        write_whole(&folder.path().join("file"), b"whole", 0o600).expect("written");
+        assert!(kept.iter().all(|name| folder.path().join(name).exists()));
+        assert_eq!(fs::read_dir(folder.path()).expect("listed").count(), kept.len() + 1);
+    }
 }

@@ -8,6 +8,7 @@
 //! known. Any other ID is that of a removed host, which must not be able to bring its own list back.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -132,7 +133,16 @@ fn agreed_text(host: &Host) -> Option<String> {
 /// When the record cannot be written.
 pub(crate) fn mark_peers_unaware(host: &Host) -> Result<(), SetupError> {
     let others = host.others(&own_conf(&host.paths).unwrap_or_default());
+    let _lock = lock_unaware(&host.paths)?;
     save(&host.paths, UNAWARE_PATH, &others.into_iter().map(|node| node.name).collect::<BTreeSet<_>>())
+}
+
+/// Keeps [`Sender::send`] from overwriting a record that is newer than the one it has read.
+fn lock_unaware(paths: &Paths) -> Result<File, SetupError> {
+    let folder = paths.run_dir();
+    let path = folder.join("unaware-hosts.lock");
+    let opened = hafen_sys::closed_folder(&folder).and_then(|()| hafen_sys::lock_file(&path));
+    opened.and_then(|file| file.lock().map(|()| file)).map_err(SetupError::system("lock", &path))
 }
 
 /// Returns the names of the hosts that have not accepted a request since [`mark_peers_unaware`].
@@ -187,6 +197,7 @@ impl Sender {
             }
             self.replied.insert(target.id, Instant::now());
         }
+        let _lock = lock_unaware(&host.paths)?;
         // A renewal may have replaced the record meanwhile.
         if still_unaware != unaware && unaware_peers(&host.paths) == unaware {
             save(&host.paths, UNAWARE_PATH, &still_unaware)?;
