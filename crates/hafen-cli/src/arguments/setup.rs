@@ -104,6 +104,7 @@ pub(crate) enum SwitchOverCommand {
     /// Go back to Pacemaker on this host. The cluster must be in maintenance mode
     ///
     /// Pacemaker starts with the configuration that it had when it was stopped. What was changed in Hafen is shown, and saved in a file.
+    /// Its nodes stay in maintenance until this command finds it running on all hosts.
     Cancel,
     /// End a Pacemaker that was started beside Hafen. Resources keep running
     KillPacemaker,

@@ -37,7 +37,6 @@ pub(super) fn run(command: SwitchOverCommand, connection: &Connection) -> anyhow
                 "{} runs Hafen. Resources keep running, but nothing is recovered until you finish.",
                 host.name
             );
-            outln!("Leave Pacemaker's maintenance mode on: resources could start a second time.");
             for (name, line) in lines {
                 outln!("\nOn {name}, within an hour:\n{line}");
             }
@@ -96,7 +95,13 @@ fn cancel(host: &Host, connection: &Connection) -> anyhow::Result<()> {
             );
         }
     }
-    outln!("When Pacemaker runs on ALL hosts, end that mode: crm_attribute -n maintenance-mode -D");
+    let missing = switch_over::end_node_maintenance(host)?;
+    if missing.is_empty() {
+        outln!("Pacemaker runs on all hosts. To end that mode: crm_attribute -n maintenance-mode -D");
+    } else {
+        outln!("Its nodes stay in maintenance until it runs on {}.", missing.join(", "));
+        outln!("Next, run there: hafen switch-over cancel");
+    }
     Ok(())
 }
 

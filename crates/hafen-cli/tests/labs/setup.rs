@@ -9,6 +9,7 @@ mod releases;
 mod remote;
 mod restarts;
 mod shutdown;
+mod switch_over;
 
 use std::time::{Duration, Instant};
 

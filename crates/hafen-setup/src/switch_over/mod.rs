@@ -4,6 +4,7 @@
 //! touched. Every host begins with the same configuration, and finds by probes what runs.
 
 mod attributes;
+mod node_maintenance;
 mod obstacles;
 mod pacemaker;
 
@@ -14,6 +15,7 @@ use std::time::Duration;
 use hafen_cib::{Cib, Element};
 use hafen_client::Client;
 
+pub use node_maintenance::end_node_maintenance;
 use obstacles::obstacles;
 
 use crate::corosync_conf::CorosyncConf;
@@ -143,8 +145,11 @@ pub fn join(host: &Host, options: &join::Options) -> Result<(), SetupError> {
 /// When Hafen manages resources, or Pacemaker is not installed.
 pub fn cancel(host: &Host) -> Result<Option<PathBuf>, SetupError> {
     let _lock = host.lock()?;
-    if interrupted(host, Operation::SwitchOver)?.is_none() {
-        must_have_begun(host)?;
+    if interrupted(host, Operation::SwitchOver)?.is_none()
+        && let Err(error) = must_have_begun(host)
+    {
+        // The command is repeated to end the nodes' maintenance.
+        return if node_maintenance::is_on(host) { Ok(None) } else { Err(error) };
     }
     pacemaker::must_be_installed(host)?;
     let runs = || Client::connect(&host.paths.daemon_socket(), TIMEOUT).is_ok();

@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use hafen_cib::{Cib, Document, Element};
 
-use super::{MAINTENANCE, parse};
+use super::{MAINTENANCE, node_maintenance, parse};
 use crate::services::Service;
 use crate::surroundings::pacemaker_runs;
 use crate::{Host, SetupError};
 
 /// How long a tool may take, also to wait until Pacemaker is idle.
-const TIMEOUT: Duration = Duration::from_secs(300);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// By its full path: Hafen's tool of the same name may come first in `PATH`.
-fn tool(host: &Host, name: &str, arguments: &[&str]) -> Result<String, SetupError> {
+pub(super) fn tool(host: &Host, name: &str, arguments: &[&str]) -> Result<String, SetupError> {
     let program = host.paths.at("/usr/sbin").join(name);
     if !program.exists() {
         let what = format!("{} is missing", program.display());
@@ -69,6 +69,7 @@ pub(super) fn cib_in_maintenance(host: &Host) -> Result<Cib, SetupError> {
     for history in histories {
         cib.document_mut().remove(history);
     }
+    node_maintenance::remove_from(&mut cib);
     Ok(cib)
 }
 
@@ -87,8 +88,11 @@ pub(super) fn must_be_installed(host: &Host) -> Result<(), SetupError> {
     ))
 }
 
-/// Stops it, also for the next boot.
+/// Stops it, also for the next boot. On the other hosts, it can start nothing afterwards.
 pub(super) fn stop(host: &Host) -> Result<(), SetupError> {
+    if pacemaker_runs(&host.paths) {
+        node_maintenance::begin(host)?;
+    }
     if is_installed(host) {
         host.services.stop(Service::Pacemaker)?;
     }
