@@ -94,6 +94,8 @@ pub struct Node {
     quorum_lost_at: Option<u64>,
     /// When quorum came back after it was away for a while, on the monotonic clock.
     quorum_back_at: Option<u64>,
+    /// When the ring last gained a host, on the monotonic clock.
+    ring_grown_at: Option<u64>,
     /// The last ring with quorum in which this member was synchronised.
     quorate_ring: u64,
     /// Whether this run of the daemon was synchronised with a majority of the configured hosts at least once.
@@ -183,6 +185,7 @@ impl Node {
             replica: replicated::Replicated::new(replica),
             quorum_lost_at: None,
             quorum_back_at: None,
+            ring_grown_at: None,
             quorate_ring: 0,
             met_majority: false,
             nodelist: None,

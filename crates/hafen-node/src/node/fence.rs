@@ -67,12 +67,7 @@ impl Node {
             {
                 "its connection is lost".to_owned()
             }
-            _ if !self.quorate()
-                && matches!(
-                    self.replica.properties().no_quorum_policy.as_deref(),
-                    Some("suicide" | "fence")
-                ) =>
-            {
+            _ if self.fences_own_partition() => {
                 "its partition has no quorum, and no-quorum-policy fences it".to_owned()
             }
             _ => self.failure_that_fences(target).map_or_else(

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use hafen_cib::views::{Resource, ResourceKind};
 use hafen_cib::{Cib, Element};
 use hafen_ownership::Role;
+use hafen_protocol::View;
 
 use super::Node;
 use super::log::Cause;
@@ -22,6 +23,10 @@ const QUORUM_LOST_PATIENCE_MS: u64 = 15_000;
 /// Where quorum was lost longer than this, the network may be coming back, host by host, in milliseconds. The bus itself may take
 /// two seconds to say that there is quorum: of two hosts that shoot each other, none may wait for that.
 const OUTAGE_MS: u64 = 3_000;
+
+/// Corosync may report a ring that has grown as without quorum until it has counted the new votes. For this long, the ring's hosts
+/// are not fenced for the lack of it, in milliseconds.
+const VOTE_COUNT_MS: u64 = 3_000;
 
 /// How long those who have quorum again wait then for hosts that are still missing, before they fence them, in milliseconds.
 const LATECOMERS_MS: u64 = 5_000;
@@ -48,7 +53,21 @@ impl Node {
         let pause_ms = if patient { QUORUM_LOST_PATIENCE_MS } else { QUORUM_LOST_PAUSE_MS };
         let lost = self.quorum_lost_at.map(|since| since + pause_ms);
         let back = self.quorum_back_at.and_then(|since| Some(since + self.wait_for_missing_ms()?));
-        lost.or(back).filter(|&at| at > self.now.monotonic_ms)
+        let counted = self.ring_grown_at.filter(|_| self.fences_own_partition()).map(|at| at + VOTE_COUNT_MS);
+        lost.or(back).max(counted).filter(|&at| at > self.now.monotonic_ms)
+    }
+
+    /// Whether quorum is missing, and `no-quorum-policy` fences the hosts of such a partition.
+    pub(super) fn fences_own_partition(&self) -> bool {
+        let policy = self.replica.properties().no_quorum_policy.as_deref();
+        !self.quorate() && matches!(policy, Some("suicide" | "fence"))
+    }
+
+    /// Notes whether the next view's ring has a host that the current one lacks.
+    pub(super) fn note_new_hosts(&mut self, next: &View) {
+        if self.membership.view.as_ref().is_none_or(|view| !next.hosts.is_subset(&view.hosts)) {
+            self.ring_grown_at = Some(self.now.monotonic_ms);
+        }
     }
 
     /// How long the hosts that would be fenced are waited for after quorum has returned. One whose Corosync is back gets the time

@@ -116,9 +116,7 @@ impl Node {
 
     /// With `no-quorum-policy=suicide`, a partition that cannot fence all of its hosts stops its resources instead.
     pub(super) fn stop_if_suicide_fails(&self, cib: &mut Cib) {
-        let is_suicide =
-            matches!(self.replica.properties().no_quorum_policy.as_deref(), Some("suicide" | "fence"));
-        if self.quorate() || !is_suicide {
+        if !self.fences_own_partition() {
             return;
         }
         let fails = |host: &HostId| {

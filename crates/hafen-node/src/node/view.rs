@@ -61,6 +61,7 @@ impl Node {
         lost.into_iter().for_each(|host| self.alert_node(host, "lost"));
         self.planner.view_changed();
         self.restart_greeting_wait();
+        self.note_new_hosts(&view);
         self.membership.enter(view);
         self.greet_by = Some(self.now.monotonic_ms + GREETING_MAXIMUM_MS);
         // Quorum may have been told before its view.

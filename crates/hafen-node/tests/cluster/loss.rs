@@ -153,6 +153,36 @@ fn a_part_without_quorum_fences_itself_where_the_policy_says_so() {
     }
 }
 
+/// Corosync may report a new ring as without quorum before it has counted the votes.
+#[test]
+fn hosts_that_restore_quorum_are_not_fenced_for_the_lack_of_it() {
+    // Alone, no host can fence itself.
+    let each = |xml: &str| ["host1", "host2", "host3"].map(|host| xml.replace("HOST", host)).concat();
+    let cards = each(
+        r#"<primitive id="HOST-card" class="stonith" type="fence_test"><instance_attributes id="HOST-i">
+           <nvpair id="HOST-l" name="pcmk_host_list" value="HOST"/></instance_attributes></primitive>"#,
+    );
+    let bans = each(r#"<rsc_location id="HOST-ban" rsc="HOST-card" node="HOST" score="-INFINITY"/>"#);
+    let cib =
+        with_options(&option("no-quorum-policy", "suicide")).replace("host1 host2 host3", "other").replace(
+            "</resources><constraints/>",
+            &format!("{cards}</resources><constraints>{bans}</constraints>"),
+        );
+    for (count_ms, is_fenced) in [(1_500, false), (5_000, true)] {
+        let (mut world, _) = running(&cib);
+        world.sequencer(Input::Partition(Vec::new()));
+        world.pass(60_000);
+        world.counts_votes = false;
+        world.sequencer(Input::HealAll);
+        world.until("three", |world| all_synchronised(world, &[1, 2, 3]));
+        world.pass(count_ms);
+        world.count_votes();
+        world.pass(10_000);
+        let was_fenced = world.events.iter().any(|event| event.kind == "fence-start");
+        assert_eq!(was_fenced, is_fenced, "after {count_ms} ms\n{}", world.story());
+    }
+}
+
 #[test]
 fn a_host_whose_bus_dies_says_so_by_name_and_stops_what_it_runs() {
     let (mut world, host) = running(MACHINES);

@@ -70,6 +70,8 @@ pub(crate) struct World {
     pub(crate) fencing_fails: bool,
     /// Whether fence agents never answer.
     pub(crate) fencing_hangs: bool,
+    /// Whether a ring with quorum is reported as such at once.
+    pub(crate) counts_votes: bool,
     /// Hosts whose hello is that of a release without the ledger.
     pub(crate) without_ledger: BTreeSet<HostId>,
     /// What each host's executor was told last of its watchdog.
@@ -111,6 +113,7 @@ impl World {
             longest_turn: Duration::ZERO,
             fencing_fails: false,
             fencing_hangs: false,
+            counts_votes: true,
             without_ledger: BTreeSet::new(),
             watchdogs: BTreeMap::new(),
             proceeded: Vec::new(),
@@ -380,9 +383,12 @@ impl World {
                 self.greet_as_foreigner(member, protocol, view);
                 continue;
             }
-            if let sequencer::Output::Deliver { to, delivery } = output
+            if let sequencer::Output::Deliver { to, mut delivery } = output
                 && self.hosts.get(&to.host).is_some_and(|host| host.node.is_some() && host.member == to)
             {
+                if let Delivery::Quorum { quorate, .. } = &mut delivery {
+                    *quorate &= self.counts_votes;
+                }
                 self.input(to.host, Input::Bus(delivery));
             }
         }

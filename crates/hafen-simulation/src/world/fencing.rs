@@ -78,8 +78,11 @@ impl World {
 
     fn begin_fencing(&mut self, by: MemberId, id: String, start: FenceStart) {
         let ordering = self.hosts.get(&by.host).and_then(|host| host.node()?.membership().coordinator);
+        // What the daemon believes is no cause.
         let lacks_quorum = |member: MemberId| {
-            self.hosts.get(&member.host).and_then(Host::node).is_some_and(|node| !node.quorate())
+            let node = self.hosts.get(&member.host).and_then(Host::node);
+            let view = node.filter(|node| !node.quorate()).map(|node| node.membership().view.as_ref());
+            view.is_some_and(|view| view.is_none_or(|view| !self.quorum_of(member, view.ring)))
         };
         if self.options.configuration.policy == "suicide"
             && ordering.into_iter().chain([by]).any(lacks_quorum)

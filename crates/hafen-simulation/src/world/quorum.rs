@@ -248,7 +248,7 @@ impl World {
     }
 
     /// A ring that is not the host's any more has no quorum.
-    fn quorum_of(&self, to: MemberId, ring: RingId) -> bool {
+    pub(super) fn quorum_of(&self, to: MemberId, ring: RingId) -> bool {
         self.quorum.ring(to.host) == Some(ring) && self.quorum.is_quorate(to.host)
     }
 }

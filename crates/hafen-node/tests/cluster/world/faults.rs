@@ -9,6 +9,15 @@ use hafen_protocol::{Delivery, HostId, Incarnation, MemberId, Transmission, Tran
 use super::{World, sequencer};
 
 impl World {
+    /// Tells all daemons that their ring has quorum after all.
+    pub(crate) fn count_votes(&mut self) {
+        self.counts_votes = true;
+        for host in self.hosts.keys().copied().collect::<Vec<_>>() {
+            let ring = self.node(host.0).membership().view.as_ref().expect("a view").ring;
+            self.input(host, Input::Bus(Delivery::Quorum { ring, quorate: true }));
+        }
+    }
+
     /// Starts a daemon that only greets, in another version of the messages.
     pub(crate) fn start_foreign_daemon(&mut self, host: u32, protocol: u32) {
         self.counter += 1;
