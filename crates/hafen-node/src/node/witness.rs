@@ -8,9 +8,13 @@
 //! can vote for two parts in turn, and tells neither of the other. Each would fence only the hosts that it knows to be on.
 //!
 //! Likewise only a witness knows that a host which is new in Corosync's list has run nothing yet.
+//!
+//! With `no-quorum-policy=ignore` a minority acts too, so a daemon without quorum stays a witness, until it meets a host that has had a later
+//! quorum. It can vouch for a new host only if it has had quorum itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hafen_protocol::message::Hello;
 use hafen_protocol::{HostId, View};
 
 use super::Node;
@@ -64,7 +68,7 @@ impl Node {
     /// Corosync has a new list of hosts. Another part of the cluster may have had it earlier.
     pub(super) fn doubt_new_hosts(&mut self, listed: &BTreeMap<HostId, String>) {
         self.witness.unknown.retain(|host, _| listed.contains_key(host));
-        if self.is_witness() {
+        if !self.replica.properties().fencing_enabled || self.has_had_quorum() {
             return;
         }
         let is_new = |host: &HostId| {
@@ -75,10 +79,13 @@ impl Node {
         self.witness.unknown.extend(new.collect::<Vec<_>>());
     }
 
-    /// A view has begun. A majority with a member that has had quorum knows of every host that has joined.
+    /// A view has begun. A majority with a member that has had quorum knows of every host that has joined. Where a
+    /// minority can act, that member must also have begun to plan: its own doubts were announced before.
     pub(super) fn drop_settled_doubts(&mut self) {
         let others = self.membership.hellos.iter().filter(|(member, _)| **member != self.me());
-        if self.majority_is_here() && others.clone().any(|(_, hello)| hello.quorate_ring > 0) {
+        let minority_acts = self.replica.properties().ignores_quorum();
+        let knows_all = |hello: &Hello| hello.quorate_ring > 0 && (hello.seasoned || !minority_acts);
+        if self.majority_is_here() && others.clone().any(|(_, hello)| knows_all(hello)) {
             self.witness.unknown.clear();
         }
         self.witness.unknown.retain(|host, _| !self.replica.hosts.contains_key(host));
@@ -107,10 +114,12 @@ impl Node {
 
     pub(super) fn is_witness(&self) -> bool {
         let properties = self.replica.properties();
-        if !properties.fencing_enabled || properties.ignores_quorum() {
-            // Quorum proves nothing here, so its absence changes nothing.
-            return true;
-        }
+        !properties.fencing_enabled || properties.ignores_quorum() || self.has_had_quorum()
+    }
+
+    /// Whether this daemon has had quorum, and no other part can have gone on without fencing its host since.
+    fn has_had_quorum(&self) -> bool {
+        let properties = self.replica.properties();
         // A watchdog does not reset a host that runs nothing: after its time the others go on, and this daemon lives. Half of it leaves room
         // for noticing the loss later than they do.
         let by_watchdog = u64::try_from(properties.watchdog_timeout_ms).ok().filter(|ms| *ms > 0);

@@ -58,7 +58,13 @@ impl Replica {
     /// this question nothing changes, since all must come to the same state.
     pub fn forget_unwitnessed(&mut self, hellos: &BTreeMap<MemberId, Hello>) -> Vec<HostId> {
         let told: Option<Vec<_>> = hellos.values().map(|hello| hello.still_off.as_ref()).collect();
-        let Some(told) = told else { return Vec::new() };
+        let Some(mut told) = told else { return Vec::new() };
+        if self.properties().fencing_enabled && self.properties().ignores_quorum() {
+            // A host of a later quorum may still act as a minority, and take a member of this view for off.
+            let latest = hellos.values().map(|hello| hello.promised_term).max();
+            let current = hellos.values().filter(|hello| Some(hello.promised_term) == latest);
+            told = current.filter_map(|hello| hello.still_off.as_ref()).collect();
+        }
         let mut forgotten = Vec::new();
         for (host, record) in &mut self.hosts {
             let is_off = matches!(record.state, HostState::Down { .. }) && self.configured.contains_key(host);

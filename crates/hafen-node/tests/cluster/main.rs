@@ -11,6 +11,7 @@ mod failures;
 mod greeting;
 mod handovers;
 mod hosts;
+mod ignored_quorum;
 mod joined;
 mod limits;
 mod loss;
