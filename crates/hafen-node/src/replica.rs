@@ -443,12 +443,11 @@ impl Replica {
         let Some(record) = self.hosts.get_mut(&target).filter(|record| record.incarnation == meant) else {
             return false;
         };
-        record.state = HostState::Down { proof: Some(proof) };
-        record.status = HostStatus::default();
         record.heard_in = self.ring;
         record.outdated = false;
-        migrations.iter().for_each(|order| self.migration_ended(order));
+        self.mark_down(target, Some(proof));
         self.end_unreported_migrations();
+        migrations.iter().for_each(|order| self.migration_ended(order));
         true
     }
 

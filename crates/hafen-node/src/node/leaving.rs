@@ -85,17 +85,12 @@ impl Node {
         let left = self.left_behind(from.host);
         if left.is_empty() {
             self.replica.change(in_order).release_remotes(from.host);
-        }
-        if let Some(record) = self.replica.change(in_order).hosts.get_mut(&from.host) {
-            if left.is_empty() {
-                record.state = HostState::Down { proof: None };
-                record.status = hafen_protocol::message::HostStatus::default();
-            } else {
-                record.state = HostState::DaemonLost;
-                record.status.attributes.remove("shutdown");
-                record.status.attributes.remove(hafen_scheduler::SHUTDOWN_ALL);
-                record.status.attributes.insert(LEFT_RUNNING.to_owned(), left.join(", "));
-            }
+            self.replica.change(in_order).mark_down(from.host, None);
+        } else if let Some(record) = self.replica.change(in_order).hosts.get_mut(&from.host) {
+            record.state = HostState::DaemonLost;
+            record.status.attributes.remove("shutdown");
+            record.status.attributes.remove(hafen_scheduler::SHUTDOWN_ALL);
+            record.status.attributes.insert(LEFT_RUNNING.to_owned(), left.join(", "));
         }
         self.planner.disarming.remove(&from.host);
         self.local.mark_dirty();

@@ -30,7 +30,7 @@ impl Node {
                 Some((self.daemon_restart_timeout_ms(), "its daemon hangs and did not come back"))
             }
             HostState::DaemonLost if !self.membership.in_ring(host) => {
-                Some((JOINING_MAXIMUM_MS, "it is on again, and its daemon did not come"))
+                Some((JOINING_MAXIMUM_MS, "a VM may have migrated to it, and its daemon did not come"))
             }
             HostState::DaemonLost => Some((self.daemon_restart_timeout_ms(), "its daemon did not come back")),
             HostState::Joining => Some((JOINING_MAXIMUM_MS, "it did not catch up with the coordinator")),

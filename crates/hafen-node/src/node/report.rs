@@ -142,9 +142,11 @@ impl Node {
             HostState::DaemonLost if self.membership.in_ring(host) => {
                 ("daemon lost", "its host is in the ring, its daemon is not".to_string())
             }
-            HostState::DaemonLost => {
-                ("daemon lost", "it is on again, and its daemon is not here yet".to_string())
-            }
+            HostState::DaemonLost => (
+                "daemon lost",
+                "it may be on again with a VM that migrated to it, and its daemon is not here yet"
+                    .to_string(),
+            ),
             HostState::Unclean { cause } => {
                 let mend = if hangs { ": restart hafen on it" } else { "" };
                 let trouble = self.fencing_trouble(host).map_or("", |_| "; it could not be fenced");

@@ -4,10 +4,8 @@ use std::collections::BTreeMap;
 
 use hafen_ownership::{Claim, Role};
 use hafen_protocol::HostId;
-use hafen_protocol::message::{Execute, HostStatus, OperationRecord};
+use hafen_protocol::message::{Execute, HostStatus, OperationRecord, OperationResult, ProofLevel};
 use serde::{Deserialize, Serialize};
-
-use hafen_protocol::message::OperationResult;
 
 use super::{HostRecord, HostState, Replica};
 use crate::history;
@@ -25,6 +23,13 @@ pub struct Arrival {
 
 /// By host and resource.
 pub type Arrivals = BTreeMap<HostId, BTreeMap<String, Arrival>>;
+
+impl HostRecord {
+    /// Whether a migration to this host has ended, and the host has not been probed since.
+    pub(super) fn has_ended_arrival(&self) -> bool {
+        self.status.arriving.keys().any(|resource| !self.status.open_migrations.contains_key(resource))
+    }
+}
 
 impl Replica {
     /// A result with a later time, if its host's clock puts it before its own order, or before an earlier record of a migration.
@@ -64,27 +69,56 @@ impl Replica {
 
     /// A migration has ended, or its source is off. What its target found before says nothing: the resource may have arrived since.
     pub(crate) fn migration_ended(&mut self, order: &Execute) {
-        let record = self.target_of(order).and_then(|target| self.hosts.get_mut(&target));
-        if let Some(record) = record.filter(|record| !matches!(record.state, HostState::Down { .. })) {
-            let open = &mut record.status.open_migrations;
-            open.retain(|_, other| other.transition_key != order.transition_key);
+        let Some(record) = self.target_of(order).and_then(|target| self.hosts.get_mut(&target)) else {
+            return;
+        };
+        record.status.open_migrations.retain(|_, other| other.transition_key != order.transition_key);
+        if !matches!(record.state, HostState::Down { .. }) {
             history::record_arriving(&mut record.status, order);
         }
+    }
+
+    /// Whether a migration may still be running: its source is lost, or has no result for it yet.
+    fn may_be_running(&self, order: &Execute) -> bool {
+        let Some(source) = self.hosts.get(&order.host) else { return false };
+        let is_it = |other: &Execute| other.transition_key == order.transition_key;
+        let history = source.status.resources.get(&order.resource);
+        match source.state {
+            HostState::Down { .. } => false,
+            HostState::Member | HostState::Joining => {
+                history.is_some_and(|one| one.pending.values().any(is_it))
+            }
+            HostState::DaemonLost | HostState::Unclean { .. } | HostState::Unseen => {
+                !source.status.broken_migrations.values().any(|broken| is_it(&broken.failure.order))
+            }
+        }
+    }
+
+    /// Records that a host runs nothing. It keeps the migrations to it that may still be running: they need its hypervisor, and not its daemon.
+    pub(crate) fn mark_down(&mut self, host: HostId, proof: Option<ProofLevel>) {
+        let Some(record) = self.hosts.get_mut(&host) else { return };
+        record.state = HostState::Down { proof };
+        let mut open = std::mem::take(&mut record.status).open_migrations;
+        open.retain(|_, order| self.may_be_running(order));
+        self.hosts.entry(host).and_modify(|record| record.status.open_migrations = open);
     }
 
     /// Gives each target the migrations that its source's record shows as open. The target may have booted since, or missed the order.
     pub(crate) fn note_open_migrations(&mut self) {
         let open: Vec<Execute> = self.hosts.keys().flat_map(|source| self.migrations_from(*source)).collect();
         for order in open {
+            let may_be_running = self.may_be_running(&order);
             let record = self.target_of(&order).and_then(|target| self.hosts.get_mut(&target));
-            if let Some(record) = record.filter(|record| !matches!(record.state, HostState::Down { .. })) {
+            if let Some(record) =
+                record.filter(|one| may_be_running || !matches!(one.state, HostState::Down { .. }))
+            {
                 record.status.open_migrations.entry(order.resource.clone()).or_insert(order);
             }
         }
     }
 
-    /// Ends the migrations whose source has recorded their end in another partition, or is off. No result will come for them, and a
-    /// probe of the target may have run before the VM arrived. While a source is lost, its migration may still go on.
+    /// Ends the migrations whose source has recorded their end in another partition, or is off. No result will come for them, and the
+    /// VM may have arrived after its target was probed, was fenced or has left. While a source is lost, its migration may still go on.
     pub(crate) fn end_unreported_migrations(&mut self) {
         let may_go_on = |order: &Execute| match self.hosts.get(&order.host).map(|source| &source.state) {
             None | Some(HostState::Down { .. }) => false,
@@ -101,9 +135,15 @@ impl Replica {
         for (target, order) in ended {
             let Some(HostRecord { state, status, .. }) = self.hosts.get_mut(&target) else { continue };
             status.open_migrations.remove(&order.resource);
+            match state {
+                // An operator confirms that a host is off and stays off.
+                HostState::Down { proof: Some(ProofLevel::Human) } => continue,
+                HostState::Down { .. } => *state = HostState::DaemonLost,
+                _ => {}
+            }
             let is_known_to_run = status.claims.claim(&order.resource, Role::Started) == Claim::Held
                 && !status.claims.is_busy(&order.resource);
-            if !is_known_to_run && !matches!(state, HostState::Down { .. }) {
+            if !is_known_to_run {
                 history::record_arriving(status, &order);
             }
         }

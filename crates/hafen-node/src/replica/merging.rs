@@ -31,9 +31,11 @@ impl Replica {
 
     /// What others know to be proven off counts here too, where the very run is meant that is lost here: who brings the
     /// state of a view need not be who saw the proof. That a watchdog's time has passed says nothing of a host that was heard here since:
-    /// it ran nothing, was not reset, and may have begun anew.
+    /// it ran nothing, was not reset, and may have begun anew. Nor does a fencing say anything of a migration that may have ended after it.
     pub fn take_proofs(&mut self, hellos: &BTreeMap<MemberId, Hello>) {
         let present: BTreeSet<HostId> = hellos.keys().map(|member| member.host).collect();
+        // A release without the ledger takes those proofs, and all members must come to the same state.
+        let all_have_ledger = hellos.values().all(|hello| hello.has_ledger);
         let proofs =
             hellos.values().flat_map(|hello| hello.proven_off.iter().map(move |proof| (hello, proof)));
         for (hello, (&host, &(meant, proof))) in proofs {
@@ -47,6 +49,7 @@ impl Replica {
                 matches!(record.state, HostState::Unclean { .. } | HostState::DaemonLost)
                     && record.incarnation == meant
                     && meant.is_some()
+                    && !(all_have_ledger && proof != ProofLevel::Human && record.has_ended_arrival())
             };
             if !present.contains(&host) && self.hosts.get(&host).is_some_and(lost) {
                 self.proven_off(host, meant, proof);

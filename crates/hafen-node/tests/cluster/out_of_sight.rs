@@ -188,6 +188,71 @@ fn a_vm_that_arrives_after_its_target_was_probed_starts_nowhere_else() {
     }
 }
 
+/// Five hosts. vm1 is on its way from host1 to host3, which takes 40 s, and no longer likes host3.
+fn slow_migration() -> World {
+    let mut world = cluster(5);
+    world.agents.slow.insert(("vm1".into(), "migrate_to".into()), 40_000);
+    for id in ["first", "next"] {
+        let edits = vec![Edit::Delete { id: id.to_owned(), missing_ok: false }];
+        world.ask(
+            2,
+            Request::Change { edits, without_quorum: false, origin: "a test".to_owned(), written: None },
+        );
+        world.until("it is on its way", |world| world.ran.iter().any(|(_, task, _)| task == "migrate_to"));
+    }
+    world
+}
+
+/// How often host3 was fenced when vm1 starts again.
+fn fencings_before_the_start(world: &mut World) -> usize {
+    world.ran.clear();
+    let has_started = |world: &World| world.ran.iter().any(|(_, task, of)| task == "start" && of == "vm1");
+    for _ in 0..2_000 {
+        if !has_started(world) {
+            world.pass(100);
+        }
+    }
+    assert!(has_started(world), "{}", world.story());
+    let history = world.node(2).replica().fence_history.iter();
+    history.filter(|entry| entry.start.target == HostId(3) && entry.result.outcome.is_ok()).count()
+}
+
+/// The source retries its connection, and reaches the target's hypervisor after the reboot.
+#[test]
+fn a_fenced_target_is_fenced_again_if_the_migration_may_have_ended_later() {
+    for source_returns in [true, false] {
+        let mut world = slow_migration();
+        world.power_off(HostId(3));
+        world.until("the target is fenced", |world| is_off(world, 2, 3));
+        world.fencing_fails = true;
+        world.sequencer(Input::Partition(vec![part(&[1]), part(&[2, 4, 5])]));
+        world.until("it has left", |world| world.ran.contains(&(1, "stop".to_owned(), "vm1".to_owned())));
+        world.pass(500);
+        if source_returns {
+            world.sequencer(Input::Partition(vec![part(&[1, 2, 4, 5])]));
+            world.until("four", |world| all_synchronised(world, &[1, 2, 4, 5]));
+        }
+        world.fencing_fails = false;
+        assert_eq!(fencings_before_the_start(&mut world), 2, "{source_returns}\n{}", world.story());
+    }
+}
+
+#[test]
+fn a_fenced_target_is_left_alone_if_the_migration_is_known_to_have_failed() {
+    let mut world = cluster(5);
+    world.agents.slow.insert(("vm1".into(), "migrate_to".into()), 40_000);
+    world.agents.fail(1, "vm1", "migrate_to", 1);
+    let edits = vec![Edit::Delete { id: "first".to_owned(), missing_ok: false }];
+    world
+        .ask(2, Request::Change { edits, without_quorum: false, origin: "a test".to_owned(), written: None });
+    world.until("it is on its way", |world| world.ran.iter().any(|(_, task, _)| task == "migrate_to"));
+    world.power_off(HostId(3));
+    assert_eq!(fencings_before_the_start(&mut world), 1, "{}", world.story());
+    world.power_off(HostId(5));
+    world.until("another host is fenced", |world| is_off(world, 2, 5));
+    assert!(is_off(&world, 2, 3), "{}", world.story());
+}
+
 #[test]
 fn without_quorum_a_vm_that_has_arrived_stops_although_the_source_has_no_daemon() {
     let mut world = cluster(5);

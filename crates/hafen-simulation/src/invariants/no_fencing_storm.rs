@@ -9,6 +9,7 @@
 //! started: what others know to be off may have come back in a part that is gone again. Nor where the first one began without
 //! knowing any run of the host's daemon, and a merge has told of one since: nobody can know whether it began before the power was cut.
 //! Nor where the host runs resources again, outside of that view: it has been back, and whoever lost it may have died before it was told.
+//! The target of a migration whose result was not heard may be fenced once more: the VM may have arrived after the first fencing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,6 +34,8 @@ pub struct Asked {
     pub names_a_run: bool,
     /// Whether the target ran a resource that must not run twice.
     pub is_active: bool,
+    /// The migrations to the target that the asking member knows of, by their transition keys.
+    pub migrations: BTreeSet<String>,
 }
 
 /// Causes and successes, by host.
@@ -78,7 +81,10 @@ pub fn no_fencing_storm(causes: &Causes, host: HostId, asked: &Asked) -> Option<
     let known = |before: &&Asked| covers(before) && before.us <= asked.us && asked.known.contains(&before.id);
     let before = causes.successes.get(&host).and_then(|all| all.iter().rev().find(known));
     let is_over = |before: &Asked| causes.ended_us(&before.id).is_some_and(|us| us < asked.us);
+    let earlier = || causes.successes.get(&host).into_iter().flatten().filter(known);
+    let is_second = |key: &String| earlier().filter(|before| before.migrations.contains(key)).count() < 2;
     match (before, &asked.cause) {
+        (Some(_), _) if !asked.present && asked.migrations.iter().any(is_second) => None,
         (Some(before), _) if is_over(before) && asked.is_active && !asked.present => None,
         (Some(before), Some((cause_us, cause))) if *cause_us <= before.us => Some(format!(
             "host{host} was fenced again ({} after {}) although nothing new had happened since: {cause}",

@@ -195,6 +195,8 @@ impl World {
         });
         let exclusive = &self.options.configuration.exclusive;
         let is_present = view.as_ref().is_some_and(|view| view.members.contains_key(&start.target));
+        let target = asking.and_then(|daemon| daemon.node.replica().hosts.get(&start.target));
+        let arriving = target.into_iter().flat_map(|record| record.status.arriving.values());
         Asked {
             id: start.id.clone(),
             us: self.now_us,
@@ -203,10 +205,8 @@ impl World {
             present: is_present,
             names_a_run: start.target_incarnation.is_some(),
             is_active: self.agents.active_on(start.target).any(|(name, _)| exclusive.contains(name)),
-            unseen: asking.is_some_and(|daemon| {
-                let record = daemon.node.replica().hosts.get(&start.target);
-                record.is_some_and(|record| record.state == HostState::Unseen)
-            }),
+            unseen: target.is_some_and(|record| record.state == HostState::Unseen),
+            migrations: arriving.map(|order| order.transition_key.clone()).collect(),
         }
     }
 

@@ -76,6 +76,7 @@ fn asked(id: &str, us: u64, known: &[&str], cause: Option<u64>, present: bool) -
         unseen: false,
         names_a_run: false,
         is_active: false,
+        migrations: [].into(),
     }
 }
 
@@ -99,6 +100,21 @@ fn one_cause_allows_one_fencing() {
     assert_eq!(no_fencing_storm(&causes, host, &merged), None, "the first one covers no run");
     let unasked = asked("c", 30, &[], None, true);
     assert!(no_fencing_storm(&Causes::default(), host, &unasked).is_some(), "a member, and no cause at all");
+}
+
+#[test]
+fn one_migration_allows_one_more_fencing_of_its_target() {
+    let host = HostId(2);
+    let mut causes = Causes::default();
+    let of_target = |id, us, present| Asked {
+        migrations: ["1:1".to_owned()].into(),
+        ..asked(id, us, &["a", "b", "c"], Some(5), present)
+    };
+    causes.succeeded(host, of_target("a", 10, false), 15);
+    assert!(no_fencing_storm(&causes, host, &of_target("b", 20, true)).is_some(), "it is a member");
+    assert_eq!(no_fencing_storm(&causes, host, &of_target("b", 20, false)), None);
+    causes.succeeded(host, of_target("b", 20, false), 25);
+    assert!(no_fencing_storm(&causes, host, &of_target("c", 30, false)).is_some());
 }
 
 #[test]
