@@ -102,7 +102,20 @@ impl Node {
             "start" | "promote" => Some(order.host),
             _ => self.replica.target_of(order),
         }?;
-
+        let properties = self.replica.properties();
+        // The scheduler recovers a failed instance to its old role, whatever the policy.
+        let keeps_roles = matches!(properties.no_quorum_policy.as_deref(), Some("freeze" | "ignore"));
+        if order.task == "promote" && !keeps_roles {
+            return Some(format!("{} is not promoted without quorum", order.resource));
+        }
+        // A host that ran nothing has fed its watchdog, and would be reset only after the others' wait.
+        let runs_on_host = order.place.is_none() && order.class != "stonith" && !order.is_of_connection();
+        if runs_on_host && properties.watchdog_device_timeout_ms > 0 {
+            return Some(format!(
+                "{} does not start without quorum, since the other hosts rely on watchdogs",
+                order.resource
+            ));
+        }
         let hellos = &self.membership.hellos;
         let known = hellos.iter().any(|(member, hello)| member.host == target && hello.quorate_ring > 0);
         let name = self.replica.uname(target);

@@ -17,6 +17,7 @@ mod limits;
 mod loss;
 mod machines;
 mod maintenance;
+mod minority;
 mod operators;
 mod out_of_sight;
 mod ownership;
