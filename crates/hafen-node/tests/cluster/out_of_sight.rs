@@ -191,6 +191,7 @@ fn a_vm_that_arrives_after_its_target_was_probed_starts_nowhere_else() {
 /// Five hosts. vm1 is on its way from host1 to host3, which takes 40 s, and no longer likes host3.
 fn slow_migration() -> World {
     let mut world = cluster(5);
+    world.ran.clear();
     world.agents.slow.insert(("vm1".into(), "migrate_to".into()), 40_000);
     for id in ["first", "next"] {
         let edits = vec![Edit::Delete { id: id.to_owned(), missing_ok: false }];
@@ -205,7 +206,6 @@ fn slow_migration() -> World {
 
 /// How often host3 was fenced when vm1 starts again.
 fn fencings_before_the_start(world: &mut World) -> usize {
-    world.ran.clear();
     let has_started = |world: &World| world.ran.iter().any(|(_, task, of)| task == "start" && of == "vm1");
     for _ in 0..2_000 {
         if !has_started(world) {
@@ -247,6 +247,7 @@ fn a_fenced_target_is_left_alone_if_the_migration_is_known_to_have_failed() {
         .ask(2, Request::Change { edits, without_quorum: false, origin: "a test".to_owned(), written: None });
     world.until("it is on its way", |world| world.ran.iter().any(|(_, task, _)| task == "migrate_to"));
     world.power_off(HostId(3));
+    world.ran.clear();
     assert_eq!(fencings_before_the_start(&mut world), 1, "{}", world.story());
     world.power_off(HostId(5));
     world.until("another host is fenced", |world| is_off(world, 2, 5));
