@@ -99,7 +99,7 @@ impl Node {
             action.inputs.extend(before.map(|(_, fencing)| *fencing));
         }
         self.stop_silent_guests_at_once(plan);
-        self.await_all_stops_of_guests(plan);
+        self.await_guests_off(plan);
         if plan.stops_all && !self.may_hand_over() {
             self.stop_around_silent_nodes(plan, &managed);
         }
@@ -173,8 +173,9 @@ impl Node {
         }
     }
 
-    /// A guest node counts as fenced when its VM has stopped on every host that may have it. Pacemaker's rules wait for one of them.
-    fn await_all_stops_of_guests(&self, plan: &mut Plan) {
+    /// A guest node counts as fenced when its VM has stopped on every host that may have it, and was not found on a remote node.
+    /// Pacemaker's rules wait for one stop. Without quorum nothing starts, so no probe is awaited.
+    fn await_guests_off(&self, plan: &mut Plan) {
         let fencings = plan.actions.iter().filter_map(|action| match &action.kind {
             ActionKind::Pseudo { task, .. } if task == "stonith" => {
                 Some((action.id, self.replica.machine_of(&action.node.as_ref()?.uname)?))
@@ -187,12 +188,17 @@ impl Node {
                 operation(action) == Some((machine, "stop"))
                     || matches!(&action.kind, ActionKind::Pseudo { operation_key, .. } if *operation_key == key)
             };
-            let mut stops: BTreeSet<u32> =
-                plan.actions.iter().filter(is_stop).map(|action| action.id).collect();
-            stops.retain(|stop| !with_inputs(plan, [*stop]).contains(&fencing));
+            let is_remote_probe = |action: &Action| {
+                action.router.is_some() && probe_of(action).is_some_and(|(_, probed)| probed == machine)
+            };
+            let is_awaited =
+                |action: &&Action| is_stop(action) || self.may_hand_over() && is_remote_probe(action);
+            let mut awaited: BTreeSet<u32> =
+                plan.actions.iter().filter(is_awaited).map(|action| action.id).collect();
+            awaited.retain(|id| !with_inputs(plan, [*id]).contains(&fencing));
             if let Some(action) = plan.actions.iter_mut().find(|action| action.id == fencing) {
-                stops.retain(|stop| !action.inputs.contains(stop));
-                action.inputs.extend(stops);
+                awaited.retain(|id| !action.inputs.contains(id));
+                action.inputs.extend(awaited);
             }
         }
     }

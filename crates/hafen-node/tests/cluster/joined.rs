@@ -287,6 +287,39 @@ fn a_guest_whose_machine_has_failed_is_not_empty_before_the_stop_is_heard() {
 }
 
 #[test]
+fn a_guest_is_not_empty_while_its_machine_is_probed_on_a_remote_node() {
+    let monitor =
+        r#"<operations><op id="machine-o" name="monitor" interval="10s"/></operations></primitive>"#;
+    let mut world = with(&GUEST.replace("</primitive>", monitor));
+    let node = r#"<node id="remote-other" uname="other" type="remote"><instance_attributes id="other-i">
+        <nvpair id="other-j" name="hafen-remote" value="01"/></instance_attributes></node>"#;
+    let other = [("nodes", node.to_owned()), ("resources", REMOTE.replace("far", "other"))];
+    change(&mut world, other.map(|(section, xml)| Edit::Create { section: section.into(), xml }).into());
+    set_meta(&mut world, "other", "target-role", "Stopped");
+    // One plan is to recover the guest and to probe the remote node.
+    set_meta(&mut world, "machine", "is-managed", "false");
+    world.agents.on_remotes.clear();
+    world.monitor_finds(running_on(&world, "machine")[0], "machine_monitor_10000", 1);
+    world.pass(2_000);
+    world.agents.slow.insert(("machine".into(), "monitor".into()), 15_000);
+    let settings = [
+        ("other", "target-role", "Started"),
+        ("machine", "is-managed", "true"),
+        ("machine", "target-role", "Stopped"),
+    ];
+    let edits = settings.map(|(resource, name, value)| Edit::ResourceMeta {
+        resource: resource.into(),
+        name: name.into(),
+        value: Some(value.into()),
+    });
+    change(&mut world, edits.into());
+    world.until("vm1 runs again", |world| {
+        !running_on(world, "vm1").is_empty() || world.agents.on_remotes.contains("vm1@other")
+    });
+    assert!(!world.story().contains("is refused"), "{}", world.story());
+}
+
+#[test]
 fn a_guest_whose_stop_fails_everywhere_stays_off_after_two_fencings() {
     let monitor =
         r#"<operations><op id="machine-o" name="monitor" interval="10s"/></operations></primitive>"#;
