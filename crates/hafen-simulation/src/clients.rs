@@ -205,11 +205,23 @@ impl Clients {
 
     /// The change that ends a standby, for the end of a run.
     pub fn end_standby(&mut self, to: MemberId, now_us: u64) -> Option<(u64, Request)> {
-        let (key, value, edit) = self.standby(String::new())?;
-        if value.is_some() {
-            return None;
-        }
-        self.ask(to, key, value, edit, false, now_us)
+        let node = match self.standby(String::new())? {
+            (Key::Attribute { node, .. }, None, _) => node,
+            _ => self.standby_whose_end_may_be_lost()?,
+        };
+        let name = "standby".to_owned();
+        let edit = Edit::NodeAttribute { node: node.clone(), name: name.clone(), value: None };
+        self.ask(to, Key::Attribute { node, name }, None, edit, false, now_us)
+    }
+
+    /// Proceeding without a host gives up the changes that only that host had, so an earlier standby may be back.
+    fn standby_whose_end_may_be_lost(&self) -> Option<String> {
+        self.ledger.iter().find_map(|(key, known)| match key {
+            Key::Attribute { node, name } if name == "standby" && !self.is_void(key) => {
+                (known.acknowledged.is_none() && !known.possible.is_empty()).then(|| node.clone())
+            }
+            _ => None,
+        })
     }
 
     fn moving(&mut self, resource: &str, node: String) -> (Key, Value, Edit) {
