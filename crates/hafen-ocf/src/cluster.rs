@@ -26,6 +26,14 @@ pub(crate) fn migration_address(host: &str) -> Option<std::net::IpAddr> {
     Site::stored(&configuration()?).ok()??.migration_addresses.remove(host)
 }
 
+/// Whether this host is shutting down, so that a guest which does not migrate is stopped.
+pub(crate) fn is_draining() -> bool {
+    let status = daemon().and_then(|mut cluster| cluster.client()?.status().ok());
+    status.is_some_and(|status| {
+        status.hosts.iter().any(|host| host.name == status.host && host.attributes.contains_key("shutdown"))
+    })
+}
+
 /// Refuses the migration of a guest that has this host's own CPU to a host that lacks some of its features. The hypervisor would not, and
 /// the guest would crash when it uses one.
 pub(crate) fn refuse_lesser_cpu(target: &str) -> Result<(), AgentError> {

@@ -32,6 +32,7 @@ const ABORT_JOB: u32 = 164;
 const SET_MAX_DOWNTIME: u32 = 166;
 const HAS_MANAGED_SAVE_IMAGE: u32 = 183;
 const COUNT_SNAPSHOTS: u32 = 187;
+const DELETE_SNAPSHOT: u32 = 193;
 const GET_STATE: u32 = 212;
 const UNDEFINE_FLAGS: u32 = 231;
 const ABORT_BLOCK_JOB: u32 = 237;
@@ -39,6 +40,7 @@ const GET_DISK_ERRORS: u32 = 263;
 const SET_METADATA: u32 = 264;
 const GET_METADATA: u32 = 265;
 const LIST_ALL: u32 = 273;
+const LIST_ALL_SNAPSHOTS: u32 = 274;
 const MIGRATE_PERFORM3_PARAMS: u32 = 305;
 const DEFINE_XML_FLAGS: u32 = 350;
 
@@ -55,6 +57,7 @@ const POLKIT: u32 = 2;
 const START_PAUSED: u32 = 1;
 const METADATA_ELEMENT: u32 = 2;
 const AFFECT_LIVE: u32 = 1;
+const METADATA_ONLY: u32 = 2;
 const KEEP_NVRAM: u32 = 8;
 const KEEP_TPM: u32 = 64;
 const PARAMETER_INTEGER: u32 = 1;
@@ -93,7 +96,11 @@ impl Domain {
     }
 
     fn arguments(&self) -> Arguments {
-        Arguments::default().text(&self.name).raw(&self.uuid.0).number(self.id)
+        self.after(Arguments::default())
+    }
+
+    fn after(&self, earlier: Arguments) -> Arguments {
+        earlier.text(&self.name).raw(&self.uuid.0).number(self.id)
     }
 }
 
@@ -207,6 +214,19 @@ impl Client {
 
     pub(super) fn has_snapshots(&mut self, domain: &Domain) -> bool {
         self.has(COUNT_SNAPSHOTS, domain)
+    }
+
+    /// Removes libvirt's records of a domain's snapshots, and returns their names. The data stays in the images.
+    pub(super) fn forget_snapshots(&mut self, domain: &Domain) -> Result<Vec<String>, CallError> {
+        let mut reply = self.0.call(LIST_ALL_SNAPSHOTS, domain.arguments().number(1).number(0))?;
+        let mut names = Vec::new();
+        for _ in 0..reply.number()? {
+            let (name, owner) = (reply.text()?, Domain::read(&mut reply)?);
+            let snapshot = owner.after(Arguments::default().text(&name));
+            self.0.call(DELETE_SNAPSHOT, snapshot.number(METADATA_ONLY))?;
+            names.push(name);
+        }
+        Ok(names)
     }
 
     pub(super) fn set_memory(&mut self, domain: &Domain, kib: u64) -> Result<(), CallError> {

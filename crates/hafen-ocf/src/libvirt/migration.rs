@@ -4,17 +4,18 @@ use std::net::IpAddr;
 use std::thread;
 use std::time::Duration;
 
-use hafen_domain::Need;
+use hafen_domain::{Disk, Need};
 use hafen_protocol::handover::{Found, Step};
 use hafen_setup::Paths;
 use hafen_setup::corosync_conf::CorosyncConf;
 
-use super::client::{self, Route, XML_LIVE};
-use super::disks::OwnedFiles;
+use super::client::{self, Client, Domain, Route, XML_LIVE};
+use super::disks::{self, OwnedFiles};
 use super::guest::{Guest, Sight};
 use super::parameters::{Driver, Parameters};
 use super::state::{Mark, Presence, State};
 use super::transfer::{self, Ending};
+use super::wire::CallError;
 use super::{daemon, qemu};
 use crate::cluster;
 use crate::outcome::AgentError;
@@ -79,12 +80,16 @@ pub(super) fn migrate_to(guest: &Guest) -> Result<(), AgentError> {
     let _protected = daemon::protect_migration().map_err(|error| AgentError::generic(error.to_string()))?;
     let is_suspended = sight.state == State::Suspended;
     let (client, domain) = sight.domain()?;
+    let running = client.until(guest.soon()).xml(domain, XML_LIVE)?;
+    let running = running.and_then(|xml| hafen_domain::Guest::of_running(&xml).ok());
+    if running.as_ref().is_some_and(|running| running.needs.contains(&Need::HostCpu)) {
+        cluster::refuse_lesser_cpu(target)?;
+    }
+    if parameters.driver == Driver::Qemu && cluster::is_draining() {
+        cancel_hindrances(guest, client, domain, running.as_ref().map_or(&[], |running| &running.disks))?;
+    }
     if client.until(guest.soon()).job(domain)?.is_some() {
         return Err(AgentError::generic("libvirt is busy with another job on this VM, such as a backup"));
-    }
-    let running = client.xml(domain, XML_LIVE)?.and_then(|xml| hafen_domain::Guest::of_running(&xml).ok());
-    if running.is_some_and(|running| running.needs.contains(&Need::HostCpu)) {
-        cluster::refuse_lesser_cpu(target)?;
     }
     route.streams = streams(guest).filter(|_| route.flags & client::MIGRATE_TLS != 0);
     client.until(guest.soon()).set_metadata(domain, Some(&Mark::xml(is_suspended)))?;
@@ -98,6 +103,35 @@ pub(super) fn migrate_to(guest: &Guest) -> Result<(), AgentError> {
         None | Some(State::Off) => Ok(()),
         Some(_) => Err(AgentError::generic("libvirt reports success, but the VM is still here")),
     }
+}
+
+/// Cancels the jobs and forgets the snapshots for which libvirt refuses a migration. A drain would otherwise stop the guest, which ends them
+/// too. Waiting for a job would hold up the other guests of the host.
+fn cancel_hindrances(
+    guest: &Guest,
+    client: &mut Client,
+    domain: &Domain,
+    disks: &[Disk],
+) -> Result<(), CallError> {
+    if client.until(guest.soon()).job(domain)?.is_some() {
+        eprintln!(
+            "WARNING: this host shuts down, so libvirt's job on the VM, such as a backup, is cancelled"
+        );
+        // It is refused if the job has just ended.
+        let _ = client.abort_job(domain);
+        guest.soon().poll(|| client.job(domain).is_ok_and(|job| job.is_none()).then_some(()));
+    }
+    for disk in disks {
+        // The domain's XML does not show all kinds of block jobs. libvirt refuses this for a disk that has none.
+        if client.until(guest.soon()).abort_block_job(domain, &disk.target).is_ok() {
+            eprintln!("WARNING: this host shuts down, so the block job of {} is cancelled", disk.target);
+        }
+    }
+    disks::settle(guest);
+    for name in client.until(guest.soon()).forget_snapshots(domain)? {
+        eprintln!("WARNING: this host shuts down, so libvirt forgets the snapshot {name}. Its data stays");
+    }
+    Ok(())
 }
 
 /// The number of connections for the memory, if it is more than one.
