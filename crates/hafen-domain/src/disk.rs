@@ -36,6 +36,11 @@ impl Disk {
         self.role == Role::Disk && !self.is_shareable
     }
 
+    /// Whether it is opened as qcow2, so that its header can name further files.
+    pub fn is_qcow2(&self) -> bool {
+        self.format == "qcow2"
+    }
+
     /// Whether the host has it under a path or as a volume of libvirt.
     pub fn is_local(&self) -> bool {
         self.source.starts_with('/') || !self.source.contains(':')

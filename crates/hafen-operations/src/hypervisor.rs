@@ -44,7 +44,7 @@ pub enum Question {
     Offers(Vec<Need>, Vec<String>),
     /// These paths without links: `Vec<String>`.
     Resolve(Vec<String>),
-    /// The backing files under each of these disks, without links: `Vec<Vec<String>>`.
+    /// The backing files under each of these qcow2 images, without links: `Vec<Vec<String>>`.
     Bases(Vec<String>),
     /// The definition as the hypervisor completes it, or its refusal: `Guest`. With `true`, unknown elements are refused too.
     Complete(Guest, bool),

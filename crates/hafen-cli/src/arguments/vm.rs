@@ -274,7 +274,7 @@ fn disk(text: &str) -> Result<DiskWish, String> {
     match parse_mib(text) {
         Ok(_) => disk_size(text).map(DiskWish::New),
         Err(why) if text.starts_with(|first: char| first.is_ascii_digit()) && !text.contains('/') => Err(why),
-        Err(_) => Ok(DiskWish::Existing(text.to_owned())),
+        Err(_) => DiskWish::existing(text),
     }
 }
 
@@ -295,7 +295,7 @@ pub(crate) struct VmCreate {
     /// Number of virtual CPUs
     #[arg(long, default_value_t = 1)]
     pub(crate) cpus: u32,
-    /// A new disk, such as san:20G or 20G, or a file or device that all hosts share. Repeatable
+    /// A new disk, such as san:20G or 20G, or a file or device that all hosts share. PATH,format=raw or PATH,format=qcow2 gives its format. Repeatable
     #[arg(long = "disk", value_name = "[POOL:]SIZE|PATH", value_parser = disk)]
     pub(crate) disks: Vec<DiskWish>,
     #[command(flatten)]
@@ -350,7 +350,7 @@ impl VmCreate {
             self.priority.is_some(),
             self.storage.folder.is_some(),
         ];
-        let has_new_disk = self.disks.iter().any(|disk| disk.path().is_none());
-        !flags.contains(&true) && !values.contains(&true) && !has_new_disk && self.bridges.is_empty()
+        let has_plain_disks = self.disks.iter().all(|disk| matches!(disk, DiskWish::Existing(_, None)));
+        !flags.contains(&true) && !values.contains(&true) && has_plain_disks && self.bridges.is_empty()
     }
 }

@@ -221,6 +221,16 @@ fn full_a_newer_overlay_is_not_passed_over() {
 }
 
 #[test]
+fn full_a_drain_cancels_what_hinders_a_migration() {
+    disks::a_drain_cancels_what_hinders_a_migration();
+}
+
+#[test]
+fn a_header_that_a_guest_wrote_is_not_believed() {
+    disks::a_header_that_a_guest_wrote_is_not_believed();
+}
+
+#[test]
 fn full_a_backup_changes_nothing() {
     disks::a_backup_changes_nothing();
 }

@@ -188,7 +188,7 @@ impl NewMachine {
     fn guest(&self) -> Result<NewGuest, Failure> {
         let disk = |disk: &NewDisk| {
             if let Some(path) = absolute(disk.path.as_ref())? {
-                return Ok(DiskWish::Existing(path));
+                return DiskWish::existing(&path).map_err(Failure::Machine);
             }
             let mib = size("Disk", disk.size.as_deref().unwrap_or_default())?;
             Ok(disk.pool.clone().map_or(DiskWish::New(mib), |pool| DiskWish::InPool(pool, mib)))

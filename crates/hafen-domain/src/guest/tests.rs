@@ -50,7 +50,7 @@ fn both_syntaxes_of_xl_are_read_and_changed_in_place() {
     let old = guest(XL);
     assert_eq!(
         subjects(&old),
-        "the disk /dev/vg/root; the disk /srv/a,b.qcow2; the disk /srv/b.img; the bridge xenbr0; the CPU"
+        "the disk /dev/vg/root; the disk /srv/a,b.qcow2; the disk /srv/b.img; the qcow2 image /srv/a,b.qcow2; the bridge xenbr0; the CPU"
     );
     let sizes = Sizes { memory_mib: 600, max_memory_mib: 900, cpus: 3 };
     let new = old.resized(sizes).expect("resized");

@@ -97,9 +97,9 @@ impl Files {
             let Some(image) = real(path).ok().filter(|_| role.is_written() || *role == Role::Base) else {
                 continue;
             };
-            let files =
-                [images::bases(&image), Vec::from_iter(images::data_file(&image)), vec![image]].concat();
-            for folder in files.iter().filter_map(|file| marked_folder(file)) {
+            let layers = images::layers(&image, needs.contains(&Need::Qcow2(path.clone())));
+            for folder in layers.iter().flat_map(images::Layer::files).filter_map(|file| marked_folder(file))
+            {
                 let mark = || Scratch::create(&folder.join(name)).map(|(mark, _)| mark);
                 self.marks.entry(folder.to_owned()).or_insert_with(mark);
             }

@@ -21,6 +21,9 @@ const FORMATS: [(&[u8], &str); 5] = [
 ];
 /// The type of the header extension that names a qcow2 image's data file.
 const DATA_FILE_EXTENSION: u32 = 0x4441_5441;
+/// The same for the format of its backing file.
+const BACKING_FORMAT_EXTENSION: u32 = 0xe279_2aca;
+const VERSION_2_HEADER_BYTES: usize = 72;
 /// The header and its extensions are in the first cluster. Images have them within this many bytes.
 const HEADER_BYTES: u64 = 4096;
 /// libvirt's own limit.
@@ -57,31 +60,60 @@ fn named_by(image: &Path, name: Vec<u8>) -> Option<PathBuf> {
     Some(fs::canonicalize(&path).unwrap_or(path))
 }
 
-/// The backing files under a qcow2 image, the nearest first. The last one may be missing.
-pub(super) fn bases(image: &Path) -> Vec<PathBuf> {
-    let base_of = |image: &PathBuf| {
-        let (file, head) = qcow2_header(image)?;
-        let at = u64::from(number(&head, 8)?) << 32 | u64::from(number(&head, 12)?);
-        // The format's own limit.
-        let mut name =
-            vec![0; Some(number(&head, 16)? as usize).filter(|length| (1..1024).contains(length))?];
-        file.read_exact_at(&mut name, at).ok()?;
-        named_by(image, name)
-    };
-    std::iter::successors(Some(image.to_owned()), base_of).skip(1).take(BASES_MAXIMUM).collect()
-}
-
-/// The file in which a qcow2 image keeps the guest's data, if that is not the image itself.
-pub(super) fn data_file(image: &Path) -> Option<PathBuf> {
-    let (_, head) = qcow2_header(image).filter(|(_, head)| number(head, 4) >= Some(3))?;
-    let mut at = number(&head, 100)? as usize;
+/// The data of a header extension.
+fn extension(head: &[u8], wanted: u32) -> Option<&[u8]> {
+    let mut at = if number(head, 4)? >= 3 { number(head, 100)? as usize } else { VERSION_2_HEADER_BYTES };
     loop {
-        let (kind, length) = (number(&head, at).filter(|kind| *kind != 0)?, number(&head, at + 4)? as usize);
-        if kind == DATA_FILE_EXTENSION {
-            return named_by(image, head.get(at + 8..at + 8 + length)?.to_vec());
+        let (kind, length) = (number(head, at).filter(|kind| *kind != 0)?, number(head, at + 4)? as usize);
+        if kind == wanted {
+            return head.get(at + 8..at + 8 + length);
         }
         at += 8 + length.next_multiple_of(8);
     }
+}
+
+/// A disk's image, or one of its backing files.
+pub(super) struct Layer {
+    pub(super) image: PathBuf,
+    /// The file with the guest's data, if that is not the image itself.
+    pub(super) data_file: Option<PathBuf>,
+}
+
+impl Layer {
+    pub(super) fn files(&self) -> impl Iterator<Item = &PathBuf> {
+        std::iter::once(&self.image).chain(&self.data_file)
+    }
+}
+
+/// The backing file that a header names, and whether that is opened as qcow2.
+fn base_of(image: &Path, file: &File, head: &[u8]) -> Option<(PathBuf, bool)> {
+    let at = u64::from(number(head, 8)?) << 32 | u64::from(number(head, 12)?);
+    // The format's own limit.
+    let mut name = vec![0; Some(number(head, 16)? as usize).filter(|length| (1..1024).contains(length))?];
+    file.read_exact_at(&mut name, at).ok()?;
+    Some((
+        named_by(image, name)?,
+        extension(head, BACKING_FORMAT_EXTENSION).is_none_or(|name| name == b"qcow2"),
+    ))
+}
+
+/// An image and the backing files under it. The last one may be missing. Only what is opened as qcow2 has a header: a guest can write
+/// anything to a raw image.
+pub(super) fn layers(image: &Path, is_qcow2: bool) -> Vec<Layer> {
+    let (mut all, mut next) = (Vec::new(), Some((image.to_owned(), is_qcow2)));
+    while let Some((image, is_qcow2)) = next.filter(|_| all.len() <= BASES_MAXIMUM) {
+        let header = is_qcow2.then(|| qcow2_header(&image)).flatten();
+        let name = header.as_ref().and_then(|(_, head)| extension(head, DATA_FILE_EXTENSION));
+        let data_file = name.and_then(|name| named_by(&image, name.to_vec()));
+        next = header.and_then(|(file, head)| base_of(&image, &file, &head));
+        all.push(Layer { image, data_file });
+    }
+    all
+}
+
+/// The backing files under a qcow2 image, the nearest first.
+pub(super) fn bases(image: &Path) -> Vec<PathBuf> {
+    layers(image, true).into_iter().skip(1).map(|layer| layer.image).collect()
 }
 
 /// A digest of a file's size and of samples from all over it.
@@ -154,18 +186,14 @@ fn add_to_footprint(path: &Path, footprint: &mut Footprint) {
 }
 
 /// The files and devices that a disk's source occupies, whatever links, mounts or paths lead to it.
-pub(super) fn footprint(source: &str) -> Footprint {
+pub(super) fn footprint(source: &str, is_qcow2: bool) -> Footprint {
     let mut footprint = Footprint { own: BTreeSet::from([super::resolved(source)]), ..Footprint::default() };
     let Ok(image) = real(source) else { return footprint };
-    std::iter::once(image.clone())
-        .chain(data_file(&image))
-        .for_each(|path| add_to_footprint(&path, &mut footprint));
-    let mut of_bases = Footprint::default();
-    for base in bases(&image) {
-        of_bases.own.insert(base.display().to_string());
-        std::iter::once(base.clone())
-            .chain(data_file(&base))
-            .for_each(|path| add_to_footprint(&path, &mut of_bases));
+    let (layers, mut of_bases) = (layers(&image, is_qcow2), Footprint::default());
+    layers[0].files().for_each(|path| add_to_footprint(path, &mut footprint));
+    for base in &layers[1..] {
+        of_bases.own.insert(base.image.display().to_string());
+        base.files().for_each(|path| add_to_footprint(path, &mut of_bases));
     }
     Footprint { bases: of_bases.own, ..footprint }
 }
@@ -200,9 +228,11 @@ pub(super) mod tests {
         fs::hard_link(path("data"), path("link")).expect("linked");
         qcow2(&path("top"), "base", "data");
         let [top, link, base, other] =
-            ["top", "link", "base", "other"].map(|name| footprint(&path(name).to_string_lossy()));
+            ["top", "link", "base", "other"].map(|name| footprint(&path(name).to_string_lossy(), true));
         assert!(top.overlaps(&link) && !top.overlaps(&other) && !top.overlaps(&base));
         assert!(!top.bases.is_disjoint(&base.own));
+        let raw = footprint(&path("top").to_string_lossy(), false);
+        assert!(raw.overlaps(&top) && !raw.overlaps(&link) && raw.bases.is_empty());
     }
 
     #[test]

@@ -82,7 +82,7 @@ fn answer(
         Question::Guests(paths) => json(guests(&paths)),
         Question::Mark(needs, name) => json(files.mark(&needs, &name)),
         Question::Offers(needs, marks) => {
-            json(Ok(needs.iter().map(|need| offers::offer(need, &marks, files)).collect::<Vec<_>>()))
+            json(Ok(needs.iter().map(|need| offers::offer(need, &needs, &marks, files)).collect::<Vec<_>>()))
         }
         Question::Resolve(paths) => json(Ok(paths.iter().map(|path| resolved(path)).collect::<Vec<_>>())),
         Question::Bases(paths) => json(Ok(paths
@@ -134,7 +134,8 @@ fn answer(
 fn about_disks(question: DiskQuestion) -> Result<Value, String> {
     match question {
         DiskQuestion::Footprints(sources) => {
-            json(Ok(sources.iter().map(|source| images::footprint(source)).collect::<Vec<_>>()))
+            let footprint = |(source, is_qcow2): &(String, bool)| images::footprint(source, *is_qcow2);
+            json(Ok(sources.iter().map(footprint).collect::<Vec<_>>()))
         }
         DiskQuestion::Follow(guest) => json(Libvirt::of(&guest)?.follow(&guest, Scope::Disks)),
         DiskQuestion::Accept(guest) => json(Libvirt::of(&guest)?.follow(&guest, Scope::All)),

@@ -25,15 +25,18 @@ const PROGRAM_FOLDERS: [&str; 4] = ["/usr/local/sbin", "/usr/local/bin", "/usr/s
 const XL_CONF: &str = "/etc/xen/xl.conf";
 const MISSING: &str = "is missing";
 
-pub(super) fn offer(need: &Need, marks: &[String], files: &Files) -> Result<Offer, String> {
+/// `all` are the needs that are asked together with this one.
+pub(super) fn offer(need: &Need, all: &[Need], marks: &[String], files: &Files) -> Result<Offer, String> {
     let lists =
         |words: &[&str], is_it: &dyn Fn(&str) -> bool| virsh(words).unwrap_or_default().lines().any(is_it);
     let (is_met, otherwise) = match need {
         Need::Path(role, path) => {
-            return super::volumes::offer(path).unwrap_or_else(|| of_path(*role, path, marks, files));
+            let is_qcow2 = all.contains(&Need::Qcow2(path.clone()));
+            return super::volumes::offer(path)
+                .unwrap_or_else(|| of_path(*role, path, is_qcow2, marks, files));
         }
         Need::HostCpu => return Ok(hardware::cpu_offer()),
-        Need::Device(_) => (true, ""),
+        Need::Device(_) | Need::Qcow2(_) => (true, ""),
         Need::Bridge(name) => (has_link(name), MISSING),
         Need::DefaultBridge => return default_bridge(),
         Need::Network(name) => {
@@ -152,11 +155,16 @@ fn part(path: &Path, is_written: bool, marks: &[String]) -> Result<Part, String>
         io::ErrorKind::NotFound => format!("lacks its {kind} {}", path.display()),
         _ => format!("has the {kind} {}, which cannot be read ({error})", path.display()),
     };
+    // Opening a pipe hangs, and opening a watchdog arms it.
+    let found = fs::metadata(path).map_err(failed)?;
+    if !found.is_file() && !found.file_type().is_block_device() {
+        return Err(format!("has the {kind} {}, which is neither a file nor a block device", path.display()));
+    }
     let content = (!is_written).then(|| images::content_digest(path)).transpose().map_err(failed)?;
     Ok(Part { path: path.display().to_string(), place: place(path, marks).map_err(failed)?, content })
 }
 
-fn of_path(role: Role, path: &str, marks: &[String], files: &Files) -> Result<Offer, String> {
+fn of_path(role: Role, path: &str, is_qcow2: bool, marks: &[String], files: &Files) -> Result<Offer, String> {
     let real = real(path).map_err(unusable)?;
     let found = fs::metadata(&real).map_err(unusable)?;
     let mut offer = Offer { path: real.display().to_string(), ..Offer::default() };
@@ -171,11 +179,9 @@ fn of_path(role: Role, path: &str, marks: &[String], files: &Files) -> Result<Of
         }
         _ => {}
     }
-    let own = std::iter::once((real.clone(), role == Role::Disk));
-    for (image, is_written) in own.chain(images::bases(&real).into_iter().map(|base| (base, false))) {
-        let is_part = image != real || role == Role::Base;
-        for file in is_part.then(|| image.clone()).into_iter().chain(images::data_file(&image)) {
-            offer.parts.push(part(&file, is_written, marks)?);
+    for (depth, layer) in images::layers(&real, is_qcow2).iter().enumerate() {
+        for file in layer.files().filter(|file| **file != real || role == Role::Base) {
+            offer.parts.push(part(file, depth == 0 && role == Role::Disk, marks)?);
         }
     }
     if role == Role::Base {

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use hafen_domain::{Guest, Hypervisor, Need, Recipe, Role};
+use hafen_domain::{Disk, Guest, Hypervisor, Need, Recipe, Role};
 use hafen_vm::{check_name, format_mib, virtual_machine};
 
 use super::ties::Fit;
@@ -12,6 +12,8 @@ use crate::pools::{pool_of_volume, pools};
 use crate::problems::names;
 use crate::{Cluster, Failure};
 
+const FORMATS: [&str; 2] = ["raw", "qcow2"];
+
 /// A disk of a new guest.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DiskWish {
@@ -19,16 +21,60 @@ pub enum DiskWish {
     New(u64),
     /// The same in a pool of the site file.
     InPool(String, u64),
-    /// A file or device.
-    Existing(String),
+    /// A file or device, and its format if that is given.
+    Existing(String, Option<&'static str>),
 }
 
 impl DiskWish {
+    /// From `PATH`, `PATH,format=raw` or `PATH,format=qcow2`.
+    pub fn existing(text: &str) -> Result<Self, String> {
+        let Some((path, given)) = text.rsplit_once(",format=") else {
+            return Ok(Self::Existing(text.to_owned(), None));
+        };
+        let format = FORMATS.into_iter().find(|format| given.eq_ignore_ascii_case(format));
+        let format = format.ok_or_else(|| format!("the format must be raw or qcow2, not '{given}'"))?;
+        Ok(Self::Existing(path.to_owned(), Some(format)))
+    }
+
     /// Of one that exists.
     #[must_use]
     pub fn path(&self) -> Option<&str> {
-        if let Self::Existing(path) = self { Some(path) } else { None }
+        if let Self::Existing(path, _) = self { Some(path) } else { None }
     }
+}
+
+/// The format of an existing disk. `detected` is what its first bytes look like.
+fn format_of(path: &str, given: Option<&str>, detected: &str) -> Result<String, Failure> {
+    match given {
+        Some("qcow2") if detected != "qcow2" => refuse(format!("{path} is not a qcow2 image")),
+        None if !FORMATS.contains(&detected) => {
+            refuse(format!("{path} is a {detected}. A disk must be a device, a raw image or a qcow2 image"))
+        }
+        _ => Ok(given.unwrap_or(detected).to_owned()),
+    }
+}
+
+/// The lines about an existing disk. A header that names further files counts only if the user or the file's name says qcow2: a guest
+/// can write one to its raw disk, and the new guest would get those files.
+fn describe_existing(
+    path: &str,
+    given: Option<&str>,
+    format: &str,
+    fit: &Fit,
+) -> Result<Vec<String>, Failure> {
+    let offer = fit.offers.get(&Need::Path(Role::Disk, path.to_owned()));
+    let parts: Vec<String> =
+        offer.iter().flat_map(|offer| &offer.parts).map(|part| part.path.clone()).collect();
+    let is_guessed = format == "qcow2" && given.is_none() && !path.to_lowercase().ends_with(".qcow2");
+    if is_guessed && (offer.is_none() || !parts.is_empty()) {
+        let files = if parts.is_empty() { "a file that cannot be read".to_owned() } else { names(&parts) };
+        return refuse(format!(
+            "{path} looks like a qcow2 image that includes {files}. A guest can make its raw disk look so. \
+             Give the disk as {path},format=qcow2 or as {path},format=raw"
+        ));
+    }
+    let included = parts.iter().map(|part| format!("    It includes {part}."));
+    Ok(std::iter::once(format!("  Use the disk {path} ({format}).")).chain(included).collect())
 }
 
 /// Where and how disks are made.
@@ -186,7 +232,7 @@ impl Cluster {
         let (mut disks, mut files) = (Vec::new(), Vec::new());
         for (number, disk) in (1..).zip(&wish.disks) {
             let path = match disk {
-                DiskWish::Existing(path) => change.hosts.must_be_complete().map(|()| path.clone())?,
+                DiskWish::Existing(path, _) => change.hosts.must_be_complete().map(|()| path.clone())?,
                 DiskWish::New(0) | DiskWish::InPool(_, 0) => return refuse("a disk cannot have the size 0"),
                 DiskWish::New(mib) | DiskWish::InPool(_, mib) => {
                     let file = format!("{name}-disk{number}.img");
@@ -216,19 +262,22 @@ impl Cluster {
         }
         let define =
             |disks: &[_]| recipe.guest(hypervisor, has_hardware, disks, identities).map_err(Failure::Machine);
-        let fit = change.fit_new(&define(&disks)?, &files)?;
-        for (path, format) in &mut disks {
-            if let Some(offer) = fit.offers.get(&Need::Path(Role::Disk, path.clone())) {
-                format.clone_from(&offer.format);
-                if !matches!(format.as_str(), "raw" | "qcow2") {
-                    return refuse(format!(
-                        "{path} is a {format}. A disk must be a device, a raw image or a qcow2 image"
-                    ));
-                }
-                change.lines.push(format!("  Use the disk {path} ({format})."));
+        let mut fit = change.fit_new(&define(&disks)?, &files)?;
+        let mut existing = Vec::new();
+        for ((path, format), disk) in disks.iter_mut().zip(&wish.disks) {
+            let offer = fit.offers.get(&Need::Path(Role::Disk, path.clone()));
+            if let (DiskWish::Existing(_, given), Some(offer)) = (disk, offer) {
+                *format = format_of(path, *given, &offer.format)?;
+                existing.push((path.clone(), *given, format.clone()));
             }
         }
         let guest = define(&disks)?;
+        if guest.disks.iter().any(Disk::is_qcow2) {
+            fit = change.fit_new(&guest, &files)?;
+        }
+        for (path, given, format) in &existing {
+            change.lines.extend(describe_existing(path, *given, format, &fit)?);
+        }
         change.judge(name, &guest, &fit, restrict)?;
         let priority = wish.priority.map(|priority| priority.to_string());
         let meta = [

@@ -171,23 +171,26 @@ impl Hosts {
         host: &str,
         guests: &[(String, Guest)],
     ) -> Result<BTreeMap<String, String>, Failure> {
-        let disks = guests
-            .iter()
-            .flat_map(|(words, guest)| guest.disks.iter().map(move |disk| (words, disk.source.clone())));
+        let disks = guests.iter().flat_map(|(words, guest)| {
+            guest.disks.iter().filter(|disk| disk.is_qcow2()).map(move |disk| (words, disk.source.clone()))
+        });
         let (users, disks): (Vec<_>, Vec<_>) = disks.unzip();
         let chains: Vec<Vec<String>> = self.ask(host, &Question::Bases(disks))?;
         let pairs = chains.into_iter().zip(users);
         Ok(pairs.flat_map(|(chain, user)| chain.into_iter().map(move |base| (base, user.clone()))).collect())
     }
 
-    /// The files and devices that these sources occupy on a host.
-    fn footprints(
+    /// The files and devices that these disks occupy on a host, by source.
+    fn footprints<'d>(
         &mut self,
         host: &str,
-        sources: Vec<String>,
+        disks: impl Iterator<Item = &'d Disk>,
     ) -> Result<BTreeMap<String, Footprint>, Failure> {
+        // A source that is given in both formats ends up with its footprint as qcow2, which sorts last.
+        let disks: BTreeSet<_> = disks.map(|disk| (disk.source.clone(), disk.is_qcow2())).collect();
+        let sources: Vec<String> = disks.iter().map(|(source, _)| source.clone()).collect();
         let found: Vec<Footprint> = if self.is_current(host) {
-            self.ask(host, &Question::Disks(DiskQuestion::Footprints(sources.clone())))?
+            self.ask(host, &Question::Disks(DiskQuestion::Footprints(Vec::from_iter(disks))))?
         } else {
             let real: Vec<String> = self.ask(host, &Question::Resolve(sources.clone()))?;
             let bases: Vec<BTreeSet<String>> = self.ask(host, &Question::Bases(sources.clone()))?;
@@ -203,8 +206,7 @@ impl Hosts {
     pub(super) fn must_be_unique(&mut self, cib: &Cib, home: &str, guest: &Guest) -> Result<(), Failure> {
         let (others, name) = (self.others(cib, &guest.name), &guest.name);
         let disks = others.iter().flat_map(|(_, other)| &other.disks).chain(&guest.disks);
-        let sources: BTreeSet<String> = disks.map(|disk| disk.source.clone()).collect();
-        let footprints = self.footprints(home, Vec::from_iter(sources))?;
+        let footprints = self.footprints(home, disks)?;
         let both = |one: &str, other: &str| footprints.get(one).zip(footprints.get(other));
         let overlap =
             |one: &str, other: &str| both(one, other).is_some_and(|(one, other)| one.overlaps(other));

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 /// A question, and the type of its answer where it has one.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum DiskQuestion {
-    /// The files and devices behind each of these sources: `Vec<Footprint>`.
-    Footprints(Vec<String>),
+    /// The files and devices behind each of these sources, with `true` for a qcow2 image: `Vec<Footprint>`.
+    Footprints(Vec<(String, bool)>),
     /// The definition with the changes of the running domain's disks: `Followed`.
     Follow(Guest),
     /// The same with all its changes: `Followed`.

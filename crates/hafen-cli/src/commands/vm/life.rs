@@ -80,8 +80,10 @@ fn storage(disks: &NewDisks) -> anyhow::Result<Storage> {
 
 pub(super) fn create(options: VmCreate, connection: &Connection) -> anyhow::Result<()> {
     let path = |path: &Option<PathBuf>| path.as_ref().map(absolute).transpose();
-    let disk =
-        |wish: &DiskWish| wish.path().map_or(Ok(wish.clone()), |path| absolute(path).map(DiskWish::Existing));
+    let disk = |wish: &DiskWish| match wish {
+        DiskWish::Existing(path, format) => absolute(path).map(|path| DiskWish::Existing(path, *format)),
+        new => Ok(new.clone()),
+    };
     let max_memory_mib = options.max_memory.unwrap_or(options.memory);
     let wish = NewGuest {
         disks: options.disks.iter().map(disk).collect::<Result<_, _>>()?,

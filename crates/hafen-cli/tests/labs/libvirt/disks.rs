@@ -1,6 +1,7 @@
 //! Other tools move the disks of running guests, and no VM starts from an outdated file.
 
 use hafen_domain::Guest;
+use hafen_sys::Signal;
 
 use crate::stand::{Stand, until};
 
@@ -105,5 +106,71 @@ pub(crate) fn a_backup_changes_nothing() -> Option<()> {
     assert_eq!((stand.stored(second), stand.status(second).failures), (before, Vec::new()));
     stand.lab.power().off(first).expect("off");
     stand.starts_from(second, "data.qcow2");
+    Some(())
+}
+
+pub(crate) fn a_drain_cancels_what_hinders_a_migration() -> Option<()> {
+    let stand = Stand::cluster(2)?;
+    let shared = stand.shared();
+    let backup = "<domainbackup mode='pull'><server transport='unix' socket='/tmp/backup'/></domainbackup>";
+    let hindrances = [
+        format!("virsh blockcopy vm1 vda {shared}/copy.img --format raw --wait"),
+        format!("echo \"{backup}\" >/tmp/backup.xml && virsh backup-begin vm2 /tmp/backup.xml"),
+        "virsh snapshot-create-as vm3 night --disk-only".to_owned(),
+        "virsh snapshot-create-as vm4 --disk-only --no-metadata && virsh blockpull vm4 vda --bandwidth 1 --bytes".to_owned(),
+    ];
+    stand.run("host1", "hafen node standby host2 --yes");
+    for (n, command) in (1..).zip(&hindrances) {
+        stand.run("host1", &format!("head -c 8M /dev/urandom >{shared}/vm{n}.img"));
+        stand.tiny(&format!("vm{n}"), &format!("--disk {shared}/vm{n}.img"));
+        stand.run("host1", &format!("hafen crm resource param vm{n} set shutdown_timeout 1"));
+        stand.run("host1", &format!("hafen crm_resource --wait && {command}"));
+    }
+    // Any other move leaves the job alone.
+    stand.run("host1", "hafen node online host2 && hafen crm_resource --wait");
+    stand.said("host1", "hafen crm_resource --move --resource vm2 --node host2 && hafen crm_resource --wait");
+    stand.says("host1", "LC_ALL=C virsh domjobinfo vm2", "Backup");
+    stand.run("host1", "hafen crm_resource --clear --resource vm2 && hafen crm_resource --wait");
+
+    stand.signal("host1", &["hafen", "daemon"], Signal::TERM);
+    until("all have moved", || stand.run("host2", "virsh list --name --state-running").lines().count() == 4);
+    let migrated = stand.run("host2", "cd /var/log/libvirt/qemu && grep -l -e -incoming vm?.log | xargs");
+    assert_eq!(migrated, "vm1.log vm2.log vm3.log vm4.log");
+    assert_eq!(stand.run("host2", "cat /var/log/libvirt/qemu/vm?.log | grep -c 'starting up'"), "4");
+    stand.follows_to("host2", "vm1.img");
+    Some(())
+}
+
+pub(crate) fn a_header_that_a_guest_wrote_is_not_believed() -> Option<()> {
+    let stand = Stand::cluster(2)?;
+    let shared = stand.shared();
+    let overlay = |file: &str, base: &str| {
+        let create = format!("qemu-img create -f qcow2 -u -b {base} -F raw {shared}/{file} 2M");
+        stand.run("host1", &format!("{create} && truncate -s 2M {shared}/{file}"));
+    };
+    let create = |disk: &str| format!("hafen vm create vm1 --kvm --memory 16 --disk {shared}/{disk}");
+    stand.run("host1", &format!("echo secret >{shared}/secret"));
+    overlay("old.img", &format!("{shared}/secret"));
+    stand.refuses(
+        "host1",
+        &create("old.img"),
+        65,
+        &["/secret", "old.img,format=raw", "old.img,format=qcow2"],
+    );
+    stand.says("host1", &format!("{} --dry-run", create("old.img,format=qcow2")), "/secret");
+    stand.refuses("host1", &create("secret,format=qcow2"), 65, &["is not a qcow2 image"]);
+
+    overlay("old.img", "/missing");
+    stand.refuses("host1", &create("old.img"), 65, &["old.img,format=raw"]);
+    // The overlay says that its backing file is raw.
+    overlay("top.qcow2", "old.img");
+    stand.says("host1", &format!("{} --dry-run", create("top.qcow2")), "old.img");
+    stand.run("host1", &format!("rm {shared}/top.qcow2 && {}", create("old.img,format=raw")));
+    assert_eq!(stand.stored("host1").disks[0].format, "raw");
+
+    stand.run("host1", &format!("mkfifo {shared}/pipe"));
+    overlay("piped.qcow2", "pipe");
+    let piped = format!("hafen vm create two --kvm --disk {shared}/piped.qcow2");
+    stand.refuses("host1", &piped, 65, &["neither a file nor a block device"]);
     Some(())
 }
