@@ -105,6 +105,10 @@ impl World {
     pub(super) fn feed(&mut self, to: MemberId, input: Input) {
         let now = self.now_of(to.host);
         let Some(host) = self.hosts.get_mut(&to.host) else { return };
+        // This input may end the maintenance mode, and only then does the time for its stops begin.
+        if host.without_quorum_us.is_some() && host.node().is_some_and(Self::is_in_maintenance) {
+            host.disturbed_us = self.now_us;
+        }
         let Some(daemon) = host.daemon_mut(to.incarnation) else { return };
         if daemon.hangs {
             return daemon.waiting.push_back(input);
