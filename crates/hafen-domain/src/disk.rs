@@ -36,9 +36,9 @@ impl Disk {
         self.role == Role::Disk && !self.is_shareable
     }
 
-    /// Whether it is opened as qcow2, so that its header can name further files.
-    pub fn is_qcow2(&self) -> bool {
-        self.format == "qcow2"
+    /// Whether it is opened as qcow or qcow2, so that its header can name further files.
+    pub fn is_qcow(&self) -> bool {
+        matches!(self.format.as_str(), "qcow" | "qcow2")
     }
 
     /// Whether the host has it under a path or as a volume of libvirt.

@@ -164,8 +164,8 @@ impl Guest {
                 Role::File => guest.need_path(Role::Base, &disk.source),
                 role => guest.need_path(role, &disk.source),
             }
-            if disk.is_local() && disk.is_qcow2() {
-                guest.needs.insert(Need::Qcow2(disk.source));
+            if disk.is_local() && disk.is_qcow() {
+                guest.needs.insert(Need::Qcow(disk.source));
             }
         }
         guest.uuid = guest.uuid.map(|uuid| uuid.trim().replace('-', "").to_lowercase());

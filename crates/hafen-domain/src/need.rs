@@ -39,8 +39,8 @@ impl Role {
 pub enum Need {
     /// An absolute path, or libvirt's `POOL/VOLUME`.
     Path(Role, String),
-    /// A path that is opened as qcow2, with the files that its header names. In any other disk, a header is the guest's own data.
-    Qcow2(String),
+    /// A path that is opened as qcow or qcow2, with the files that its header names. In any other disk, a header is the guest's own data.
+    Qcow(String),
     /// A bridge or another network device.
     Bridge(String),
     /// A network of libvirt.
@@ -114,7 +114,7 @@ impl Need {
             Self::Path(Role::Folder | Role::OwnFolder, path) => format!("the folder {path}"),
             Self::Path(Role::Iso, path) => format!("the ISO image {path}"),
             Self::Path(Role::File | Role::Base, path) => format!("the file {path}"),
-            Self::Qcow2(path) => format!("the qcow2 image {path}"),
+            Self::Qcow(path) => format!("the image {path}"),
             Self::Bridge(name) => format!("the bridge {name}"),
             Self::Network(name) => format!("libvirt's network {name}"),
             Self::Secret(name) => format!("libvirt's secret {name}"),
@@ -143,7 +143,7 @@ impl Need {
             Self::Path(_, volume) if !volume.starts_with('/') => {
                 "Its pool must be on shared storage, and be defined, started and refreshed there (`virsh pool-refresh`)"
             }
-            Self::Path(Role::Disk | Role::Folder, _) | Self::Qcow2(_) => {
+            Self::Path(Role::Disk | Role::Folder, _) | Self::Qcow(_) => {
                 "Put it on shared storage, with the same path on all hosts"
             }
             Self::Path(Role::Uefi, _) => {

@@ -50,7 +50,7 @@ fn both_syntaxes_of_xl_are_read_and_changed_in_place() {
     let old = guest(XL);
     assert_eq!(
         subjects(&old),
-        "the disk /dev/vg/root; the disk /srv/a,b.qcow2; the disk /srv/b.img; the qcow2 image /srv/a,b.qcow2; the bridge xenbr0; the CPU"
+        "the disk /dev/vg/root; the disk /srv/a,b.qcow2; the disk /srv/b.img; the image /srv/a,b.qcow2; the bridge xenbr0; the CPU"
     );
     let sizes = Sizes { memory_mib: 600, max_memory_mib: 900, cpus: 3 };
     let new = old.resized(sizes).expect("resized");
@@ -234,4 +234,16 @@ fn two_vms_share_no_network_disk_and_nothing_that_a_host_has_once() {
     ] {
         assert!(clashes(domain_with("", device), domain_with("", device)), "{device}");
     }
+}
+
+#[test]
+fn only_qcow_images_have_a_header() {
+    let guest = Guest::parse(
+        "name='a'\nmemory=64\ndisk=['tap:qcow:/a,xvda,w', 'tap:qcow2:/b,xvdb,w', 'file:/c,xvdc,w']",
+    );
+    let needs = guest.expect("a guest").needs;
+    assert_eq!(
+        ["/a", "/b", "/c"].map(|path| needs.contains(&Need::Qcow(path.to_owned()))),
+        [true, true, false]
+    );
 }

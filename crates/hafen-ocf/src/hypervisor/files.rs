@@ -97,7 +97,7 @@ impl Files {
             let Some(image) = real(path).ok().filter(|_| role.is_written() || *role == Role::Base) else {
                 continue;
             };
-            let layers = images::layers(&image, needs.contains(&Need::Qcow2(path.clone())));
+            let layers = images::layers(&image, needs.contains(&Need::Qcow(path.clone())));
             for folder in layers.iter().flat_map(images::Layer::files).filter_map(|file| marked_folder(file))
             {
                 let mark = || Scratch::create(&folder.join(name)).map(|(mark, _)| mark);

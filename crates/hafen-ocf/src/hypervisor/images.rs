@@ -62,7 +62,11 @@ fn named_by(image: &Path, name: Vec<u8>) -> Option<PathBuf> {
 
 /// The data of a header extension.
 fn extension(head: &[u8], wanted: u32) -> Option<&[u8]> {
-    let mut at = if number(head, 4)? >= 3 { number(head, 100)? as usize } else { VERSION_2_HEADER_BYTES };
+    let mut at = match number(head, 4)? {
+        0 | 1 => return None,
+        2 => VERSION_2_HEADER_BYTES,
+        _ => number(head, 100)? as usize,
+    };
     loop {
         let (kind, length) = (number(head, at).filter(|kind| *kind != 0)?, number(head, at + 4)? as usize);
         if kind == wanted {
@@ -85,7 +89,7 @@ impl Layer {
     }
 }
 
-/// The backing file that a header names, and whether that is opened as qcow2.
+/// The backing file that a header names, and whether that is opened as qcow or qcow2.
 fn base_of(image: &Path, file: &File, head: &[u8]) -> Option<(PathBuf, bool)> {
     let at = u64::from(number(head, 8)?) << 32 | u64::from(number(head, 12)?);
     // The format's own limit.
@@ -93,16 +97,16 @@ fn base_of(image: &Path, file: &File, head: &[u8]) -> Option<(PathBuf, bool)> {
     file.read_exact_at(&mut name, at).ok()?;
     Some((
         named_by(image, name)?,
-        extension(head, BACKING_FORMAT_EXTENSION).is_none_or(|name| name == b"qcow2"),
+        extension(head, BACKING_FORMAT_EXTENSION).is_none_or(|name| name.starts_with(b"qcow")),
     ))
 }
 
-/// An image and the backing files under it. The last one may be missing. Only what is opened as qcow2 has a header: a guest can write
-/// anything to a raw image.
-pub(super) fn layers(image: &Path, is_qcow2: bool) -> Vec<Layer> {
-    let (mut all, mut next) = (Vec::new(), Some((image.to_owned(), is_qcow2)));
-    while let Some((image, is_qcow2)) = next.filter(|_| all.len() <= BASES_MAXIMUM) {
-        let header = is_qcow2.then(|| qcow2_header(&image)).flatten();
+/// An image and the backing files under it. The last one may be missing. Only what is opened as qcow or qcow2 has a header: a guest can
+/// write anything to a raw image.
+pub(super) fn layers(image: &Path, is_qcow: bool) -> Vec<Layer> {
+    let (mut all, mut next) = (Vec::new(), Some((image.to_owned(), is_qcow)));
+    while let Some((image, is_qcow)) = next.filter(|_| all.len() <= BASES_MAXIMUM) {
+        let header = is_qcow.then(|| qcow2_header(&image)).flatten();
         let name = header.as_ref().and_then(|(_, head)| extension(head, DATA_FILE_EXTENSION));
         let data_file = name.and_then(|name| named_by(&image, name.to_vec()));
         next = header.and_then(|(file, head)| base_of(&image, &file, &head));
@@ -186,10 +190,10 @@ fn add_to_footprint(path: &Path, footprint: &mut Footprint) {
 }
 
 /// The files and devices that a disk's source occupies, whatever links, mounts or paths lead to it.
-pub(super) fn footprint(source: &str, is_qcow2: bool) -> Footprint {
+pub(super) fn footprint(source: &str, is_qcow: bool) -> Footprint {
     let mut footprint = Footprint { own: BTreeSet::from([super::resolved(source)]), ..Footprint::default() };
     let Ok(image) = real(source) else { return footprint };
-    let (layers, mut of_bases) = (layers(&image, is_qcow2), Footprint::default());
+    let (layers, mut of_bases) = (layers(&image, is_qcow), Footprint::default());
     layers[0].files().for_each(|path| add_to_footprint(path, &mut footprint));
     for base in &layers[1..] {
         of_bases.own.insert(base.image.display().to_string());

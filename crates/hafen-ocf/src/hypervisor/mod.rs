@@ -134,7 +134,7 @@ fn answer(
 fn about_disks(question: DiskQuestion) -> Result<Value, String> {
     match question {
         DiskQuestion::Footprints(sources) => {
-            let footprint = |(source, is_qcow2): &(String, bool)| images::footprint(source, *is_qcow2);
+            let footprint = |(source, is_qcow): &(String, bool)| images::footprint(source, *is_qcow);
             json(Ok(sources.iter().map(footprint).collect::<Vec<_>>()))
         }
         DiskQuestion::Follow(guest) => json(Libvirt::of(&guest)?.follow(&guest, Scope::Disks)),

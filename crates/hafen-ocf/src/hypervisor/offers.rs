@@ -31,12 +31,12 @@ pub(super) fn offer(need: &Need, all: &[Need], marks: &[String], files: &Files) 
         |words: &[&str], is_it: &dyn Fn(&str) -> bool| virsh(words).unwrap_or_default().lines().any(is_it);
     let (is_met, otherwise) = match need {
         Need::Path(role, path) => {
-            let is_qcow2 = all.contains(&Need::Qcow2(path.clone()));
+            let is_qcow = all.contains(&Need::Qcow(path.clone()));
             return super::volumes::offer(path)
-                .unwrap_or_else(|| of_path(*role, path, is_qcow2, marks, files));
+                .unwrap_or_else(|| of_path(*role, path, is_qcow, marks, files));
         }
         Need::HostCpu => return Ok(hardware::cpu_offer()),
-        Need::Device(_) | Need::Qcow2(_) => (true, ""),
+        Need::Device(_) | Need::Qcow(_) => (true, ""),
         Need::Bridge(name) => (has_link(name), MISSING),
         Need::DefaultBridge => return default_bridge(),
         Need::Network(name) => {
@@ -164,7 +164,7 @@ fn part(path: &Path, is_written: bool, marks: &[String]) -> Result<Part, String>
     Ok(Part { path: path.display().to_string(), place: place(path, marks).map_err(failed)?, content })
 }
 
-fn of_path(role: Role, path: &str, is_qcow2: bool, marks: &[String], files: &Files) -> Result<Offer, String> {
+fn of_path(role: Role, path: &str, is_qcow: bool, marks: &[String], files: &Files) -> Result<Offer, String> {
     let real = real(path).map_err(unusable)?;
     let found = fs::metadata(&real).map_err(unusable)?;
     let mut offer = Offer { path: real.display().to_string(), ..Offer::default() };
@@ -179,7 +179,7 @@ fn of_path(role: Role, path: &str, is_qcow2: bool, marks: &[String], files: &Fil
         }
         _ => {}
     }
-    for (depth, layer) in images::layers(&real, is_qcow2).iter().enumerate() {
+    for (depth, layer) in images::layers(&real, is_qcow).iter().enumerate() {
         for file in layer.files().filter(|file| **file != real || role == Role::Base) {
             offer.parts.push(part(file, depth == 0 && role == Role::Disk, marks)?);
         }

@@ -272,7 +272,7 @@ impl Cluster {
             }
         }
         let guest = define(&disks)?;
-        if guest.disks.iter().any(Disk::is_qcow2) {
+        if guest.disks.iter().any(Disk::is_qcow) {
             fit = change.fit_new(&guest, &files)?;
         }
         for (path, given, format) in &existing {

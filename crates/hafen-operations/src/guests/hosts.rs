@@ -172,7 +172,7 @@ impl Hosts {
         guests: &[(String, Guest)],
     ) -> Result<BTreeMap<String, String>, Failure> {
         let disks = guests.iter().flat_map(|(words, guest)| {
-            guest.disks.iter().filter(|disk| disk.is_qcow2()).map(move |disk| (words, disk.source.clone()))
+            guest.disks.iter().filter(|disk| disk.is_qcow()).map(move |disk| (words, disk.source.clone()))
         });
         let (users, disks): (Vec<_>, Vec<_>) = disks.unzip();
         let chains: Vec<Vec<String>> = self.ask(host, &Question::Bases(disks))?;
@@ -187,7 +187,7 @@ impl Hosts {
         disks: impl Iterator<Item = &'d Disk>,
     ) -> Result<BTreeMap<String, Footprint>, Failure> {
         // A source that is given in both formats ends up with its footprint as qcow2, which sorts last.
-        let disks: BTreeSet<_> = disks.map(|disk| (disk.source.clone(), disk.is_qcow2())).collect();
+        let disks: BTreeSet<_> = disks.map(|disk| (disk.source.clone(), disk.is_qcow())).collect();
         let sources: Vec<String> = disks.iter().map(|(source, _)| source.clone()).collect();
         let found: Vec<Footprint> = if self.is_current(host) {
             self.ask(host, &Question::Disks(DiskQuestion::Footprints(Vec::from_iter(disks))))?
