@@ -34,6 +34,8 @@ fn move_around(lab: &Lab) {
     for (at, to) in [("host1", "host2"), ("host2", "host1"), ("host3", "host3")] {
         crm(lab, at, &format!("resource move r {to}"));
         runs_on(lab, to);
+        // A coordinator of the previous release waits out the timeout of a monitor that a refresh cancels in its first run.
+        settled(lab, 3);
         crm(lab, to, "resource refresh r");
         settled(lab, 3);
     }
