@@ -344,6 +344,9 @@ pub struct HostStatus {
     /// Migrations to this host whose end is not on record here, by resource. Unlike `arriving`, no probe removes an entry.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub open_migrations: BTreeMap<String, Execute>,
+    /// The host was down when a migration to it may have ended, and its daemon has not been seen since. So its watchdog may not be armed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub was_down: bool,
     /// Migrations from here that failed and left the resource here, by resource.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub broken_migrations: BTreeMap<String, BrokenMigration>,

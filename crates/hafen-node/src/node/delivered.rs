@@ -197,11 +197,14 @@ impl Node {
         let order = &result.order;
         let may_be_there = result.rc == 0 || result.op_status != 0;
         let Some(target) = self.replica.target_of(order).filter(|_| may_be_there) else { return };
+        // A release without the ledger does not know the mark, and all members must come to the same state.
+        let is_marked = self.all_have_ledger();
         let Some(record) = self.replica.change(in_order).hosts.get_mut(&target) else { return };
         if !matches!(record.state, HostState::Down { .. }) {
             return;
         }
         record.state = HostState::DaemonLost;
+        record.status.was_down = is_marked;
         history::record_arriving(&mut record.status, order);
         let (name, resource) = (record.uname.clone(), order.resource.clone());
         self.log(events::host_back(&name, &resource));

@@ -15,9 +15,22 @@ const DISARMED: &str = "watchdog-disarmed";
 
 impl Node {
     /// Whether the configuration says that a host's watchdog may be disarmed.
-    pub(super) fn is_marked_disarmed(&self, uname: &str) -> bool {
+    fn is_marked_disarmed(&self, uname: &str) -> bool {
         let node = self.replica.cib().configured_node(uname);
         node.is_some_and(|node| node.attributes().get(DISARMED).is_some())
+    }
+
+    /// Why a host's watchdog may not reset it, if that is so.
+    pub(super) fn why_disarmed(&self, uname: &str) -> Option<String> {
+        if self.is_marked_disarmed(uname) {
+            return Some("its watchdog was disarmed when hafen was stopped there".to_owned());
+        }
+        let is_armed = self.replica.properties().watchdog_device_timeout_ms > 0;
+        let record = self.replica.hosts.get(&self.replica.host_by_name(uname)?).filter(|_| is_armed)?;
+        let resource = record.unguarded_arrival()?;
+        Some(format!(
+            "{resource} may have migrated to it while hafen was not running there to arm its watchdog"
+        ))
     }
 
     /// Whether this host may live on without its daemon and its watchdog.

@@ -216,7 +216,7 @@ impl Node {
             self.replica.configured.contains_key(*host) && self.replica.uname(**host) != uname
         };
         let here = ring.map_or(0, |ring| ring.iter().filter(others).count());
-        let is_disarmed = self.is_marked_disarmed(uname);
+        let disarmed = self.why_disarmed(uname);
         let situation = Situation {
             cib: &cib,
             facts: &hafen_scheduler::fencing_facts(&cib, self.now.wall_ms / 1000),
@@ -225,13 +225,13 @@ impl Node {
             members: &members,
             hosts: self.replica.hosts.len(),
             has_watchdog: self.replica.node_by_name(uname) == self.replica.host_by_name(uname)
-                && !is_disarmed,
+                && disarmed.is_none(),
             majority: here * 2 > self.replica.configured.len(),
             random: fence_devices::random_of(&self.settings.transition_uuid, self.planner.fence_number),
         };
-        fence_devices::choose(&situation, uname, action).map_err(|why| match is_disarmed {
-            true => format!("{why}; its watchdog was disarmed when hafen was stopped there"),
-            false => why,
+        fence_devices::choose(&situation, uname, action).map_err(|why| match disarmed {
+            Some(disarmed) => format!("{why}; {disarmed}"),
+            None => why,
         })
     }
 

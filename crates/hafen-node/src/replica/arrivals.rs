@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use hafen_ownership::{Claim, Role};
-use hafen_protocol::HostId;
 use hafen_protocol::message::{Execute, HostStatus, OperationRecord, OperationResult, ProofLevel};
+use hafen_protocol::{HostId, handover};
 use serde::{Deserialize, Serialize};
 
 use super::{HostRecord, HostState, Replica};
@@ -28,6 +28,14 @@ impl HostRecord {
     /// Whether a migration to this host has ended, and the host has not been probed since.
     pub(super) fn has_ended_arrival(&self) -> bool {
         self.status.arriving.keys().any(|resource| !self.status.open_migrations.contains_key(resource))
+    }
+
+    /// A resource that may have migrated to this host while it was down, and would run there with no watchdog armed.
+    /// Hafen's own agents leave an arriving guest paused.
+    pub(crate) fn unguarded_arrival(&self) -> Option<&str> {
+        let runs_at_once = |order: &&Execute| !handover::is_kept_by(order.provider.as_deref(), &order.agent);
+        let order = self.status.arriving.values().find(runs_at_once).filter(|_| self.status.was_down)?;
+        Some(&order.resource)
     }
 }
 
@@ -138,7 +146,7 @@ impl Replica {
             match state {
                 // An operator confirms that a host is off and stays off.
                 HostState::Down { proof: Some(ProofLevel::Human) } => continue,
-                HostState::Down { .. } => *state = HostState::DaemonLost,
+                HostState::Down { .. } => (*state, status.was_down) = (HostState::DaemonLost, true),
                 _ => {}
             }
             let is_known_to_run = status.claims.claim(&order.resource, Role::Started) == Claim::Held

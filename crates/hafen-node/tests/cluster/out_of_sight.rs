@@ -11,10 +11,14 @@ use crate::{MACHINES, all_synchronised, running_on, settled};
 
 /// A settled cluster in which vm1 runs on host1, can migrate, and likes host3 next.
 fn cluster(hosts: u32) -> World {
+    cluster_of(hosts, MACHINES)
+}
+
+fn cluster_of(hosts: u32, cib: &str) -> World {
     let likes = r#"<constraints><rsc_location id="first" rsc="vm1" node="host1" score="100"/>
         <rsc_location id="next" rsc="vm1" node="host3" score="50"/></constraints>"#;
     let migrates = r#"<meta_attributes id="m"><nvpair id="m1" name="allow-migrate" value="true"/></meta_attributes><operations>"#;
-    let machines = MACHINES.replace("<constraints/>", likes).replace("<operations>", migrates);
+    let machines = cib.replace("<constraints/>", likes).replace("<operations>", migrates);
     let mut world = World::new(hosts, &machines.replace("host2 host3", "host2 host3 host4 host5"));
     world.until("all run", |world| settled(world, 1) && running_on(world, "vm1") == [1]);
     world
@@ -189,8 +193,8 @@ fn a_vm_that_arrives_after_its_target_was_probed_starts_nowhere_else() {
 }
 
 /// Five hosts. vm1 is on its way from host1 to host3, which takes 40 s, and no longer likes host3.
-fn slow_migration() -> World {
-    let mut world = cluster(5);
+fn slow_migration(cib: &str) -> World {
+    let mut world = cluster_of(5, cib);
     world.ran.clear();
     world.agents.slow.insert(("vm1".into(), "migrate_to".into()), 40_000);
     for id in ["first", "next"] {
@@ -221,7 +225,7 @@ fn fencings_before_the_start(world: &mut World) -> usize {
 #[test]
 fn a_fenced_target_is_fenced_again_if_the_migration_may_have_ended_later() {
     for source_returns in [true, false] {
-        let mut world = slow_migration();
+        let mut world = slow_migration(MACHINES);
         world.power_off(HostId(3));
         world.until("the target is fenced", |world| is_off(world, 2, 3));
         world.fencing_fails = true;
@@ -235,6 +239,49 @@ fn a_fenced_target_is_fenced_again_if_the_migration_may_have_ended_later() {
         world.fencing_fails = false;
         assert_eq!(fencings_before_the_start(&mut world), 2, "{source_returns}\n{}", world.story());
     }
+}
+
+/// Nothing arms the watchdog of a host that has booted without Hafen. Only Hafen's own agent leaves an arriving guest paused.
+#[test]
+fn a_watchdog_proves_nothing_for_a_target_that_may_have_booted_and_got_a_running_vm() {
+    let option = r#"<nvpair id="w" name="stonith-watchdog-timeout" value="10s"/></cluster_property_set>"#;
+    let watchdogs = MACHINES.replace("</cluster_property_set>", option).replace("host1 host2 host3", "none");
+    let own_agent =
+        watchdogs.replacen(r#"provider="test" type="vm""#, r#"provider="hafen" type="libvirt""#, 1);
+    for (cib, source_is_lost) in [(&watchdogs, false), (&watchdogs, true), (&own_agent, true)] {
+        let mut world = slow_migration(cib);
+        world.power_off(HostId(3));
+        world.until("the target is fenced", |world| is_off(world, 2, 3));
+        if source_is_lost {
+            world.power_off(HostId(1));
+        }
+        if cib == &own_agent {
+            assert_eq!(fencings_before_the_start(&mut world), 2, "{}", world.story());
+            continue;
+        }
+        world.ran.clear();
+        world.pass(300_000);
+        assert!(!world.ran.iter().any(|(_, task, of)| task == "start" && of == "vm1"), "{}", world.story());
+        let gap = world.status(2).protection.remove(0);
+        assert!(
+            gap.what.contains("vm1 may have migrated") && gap.fix.contains("fence confirm host3"),
+            "{gap:?}"
+        );
+        world.ask(2, Request::ConfirmOff { host: "host3".to_owned(), origin: "a test".to_owned() });
+        world.until("it starts", |world| running_on(world, "vm1").len() == 1);
+    }
+}
+
+#[test]
+fn the_watchdog_of_a_target_counts_again_when_its_daemon_is_back() {
+    let mut world = slow_migration(MACHINES);
+    world.power_off(HostId(3));
+    world.until("the migration ends", |world| state(world, 2, 3) == &HostState::DaemonLost);
+    let was_down = |world: &World| world.node(2).replica().hosts[&HostId(3)].status.was_down;
+    assert!(was_down(&world));
+    world.boot(HostId(3));
+    world.until("it is back", |world| all_synchronised(world, &[1, 2, 3, 4, 5]));
+    assert!(!was_down(&world), "its daemon has armed the watchdog");
 }
 
 #[test]
