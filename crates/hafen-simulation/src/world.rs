@@ -117,8 +117,6 @@ pub struct World {
     kept_off: BTreeSet<HostId>,
     /// Hosts that went on without each other, until they meet: by an operator's word, or since both had quorum and nothing fences.
     divided: BTreeSet<(HostId, HostId)>,
-    /// Each host that followed an operator's `proceed-without`, with the host that was left out, until they meet.
-    left_out: BTreeSet<(HostId, HostId)>,
     /// What an operator's word may have set free last, and when, in simulated microseconds.
     set_free: BTreeMap<String, u64>,
     /// Resources that really ran on several hosts at once.
@@ -215,7 +213,6 @@ impl World {
             operator_dice: Dice::new(seed, "operators"),
             kept_off: BTreeSet::new(),
             divided: BTreeSet::new(),
-            left_out: BTreeSet::new(),
             set_free: BTreeMap::new(),
             ran_twice: BTreeSet::new(),
             to_recover: BTreeMap::new(),

@@ -2,8 +2,8 @@
 
 use std::collections::VecDeque;
 
-use hafen_protocol::MemberId;
 use hafen_protocol::message::{Change, Message, ProofLevel};
+use hafen_protocol::{HostId, MemberId};
 
 use super::Node;
 use crate::api::{Output, StorageError};
@@ -125,7 +125,8 @@ impl Node {
     }
 
     /// Whether everything up to a position is on enough disks: on those of a majority of the configured hosts, or on
-    /// those of all that are here while every other host is known to run nothing.
+    /// those of all that are here while every other host is known to run nothing. Fewer than half of the hosts also need
+    /// `proceed-without` for each of the others.
     pub(super) fn is_committed(&self, position: u64, without_quorum: bool) -> bool {
         let Some(view) = &self.membership.view else { return false };
         let there = self.membership.persisted_at(position);
@@ -155,6 +156,10 @@ impl Node {
             // any disk that has this.
             return false;
         }
+        if disks * 2 < configured.len() && self.hosts_that_may_return().next().is_some() {
+            // The others are a majority. A fenced host boots again, and must not find that the rest have come back, too.
+            return false;
+        }
         let minimum = self.proof_minimum();
         let fencing = self.fencing_enabled();
         let absent_are_down = configured.keys().filter(|host| !view.members.contains_key(host)).all(|host| {
@@ -169,5 +174,11 @@ impl Node {
             }
         });
         self.quorate() && absent_are_down
+    }
+
+    /// The hosts outside of the ring that no operator has given up with `proceed-without`.
+    pub(super) fn hosts_that_may_return(&self) -> impl Iterator<Item = (&HostId, &String)> {
+        let configured = self.replica.configured.iter();
+        configured.filter(|(host, _)| !self.membership.in_ring(**host) && !self.gone_for_good.contains(host))
     }
 }

@@ -3,7 +3,7 @@
 //! A daemon's own memory is the only witness that such a host has started nothing ([`super::witness`]). It is carried over a restart
 //! only if Corosync's ring is still the same: then this host has had quorum all the time, and the other host has not been near.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_protocol::message::StateVersion;
 use hafen_protocol::view::RingId;
@@ -24,6 +24,9 @@ pub struct HostsOff {
     /// The daemon's state. With a failed disk, the next daemon begins with an older one.
     #[serde(default)]
     version: StateVersion,
+    /// The hosts that an operator has given up with `proceed-without`.
+    #[serde(default)]
+    gone_for_good: BTreeSet<HostId>,
 }
 
 impl Node {
@@ -48,6 +51,7 @@ impl Node {
             hosts,
             met_majority: self.met_majority,
             version: self.replica.version(),
+            gone_for_good: self.gone_for_good.clone(),
         })
     }
 
@@ -59,6 +63,7 @@ impl Node {
                 *unseen = record;
             }
         }
+        self.gone_for_good.extend(known.gone_for_good);
         self.witness.had_quorum_at(self.now.monotonic_ms);
         // Another daemon of this ring may have acknowledged a change meanwhile.
         self.met_majority |=

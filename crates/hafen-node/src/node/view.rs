@@ -353,8 +353,11 @@ impl Node {
         }
         let stopped = self.replica.hosts.values().filter(|record| record.state == HostState::DaemonLost);
         let stopped: Vec<&str> = stopped.map(|record| record.uname.as_str()).collect();
+        if self.met_majority && stopped.is_empty() {
+            return self.minority_warning(advice_list);
+        }
         if self.met_majority {
-            return (!self.majority_is_here() && !stopped.is_empty()).then(|| format!(
+            return (!self.majority_is_here()).then(|| format!(
                 "the configuration cannot be changed while at most half of the hosts run hafen. Start it on {}", stopped.join(" or ")
             ));
         }
@@ -366,6 +369,18 @@ impl Node {
         Some(format!(
             "the configuration cannot be changed yet: {me} has met no majority of the hosts since its daemon started, so it may \
              have missed changes. Start {}. {way_out}",
+            names.join(", ")
+        ))
+    }
+
+    /// Why fewer than half of the hosts cannot change the configuration, although the others are off.
+    fn minority_warning(&self, advice_list: &mut AdviceList) -> Option<String> {
+        let is_minority = self.membership.present().len() * 2 < self.replica.configured.len();
+        let names: Vec<&str> = self.hosts_that_may_return().map(|(_, uname)| uname.as_str()).collect();
+        let first = names.first().filter(|_| is_minority && self.replica.lost_hosts().next().is_none())?;
+        let way_out = advice_list.add(Advice::ProceedWithout { host: (*first).to_owned() });
+        Some(format!(
+            "the configuration cannot be changed while fewer than half of the hosts are here. Start {}. {way_out}",
             names.join(", ")
         ))
     }

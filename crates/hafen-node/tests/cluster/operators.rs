@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use hafen_node::replica::HostState;
 use hafen_protocol::client::{Edit, FenceOutcome, FenceRecord, GapExtent, Reply, Request};
 use hafen_protocol::message::ProofLevel;
 use hafen_protocol::sequencer::Input;
@@ -372,6 +373,47 @@ fn what_is_changed_after_going_on_without_a_host_outlives_its_return() {
     world.boot(HostId(1));
     world.until("two", |world| all_synchronised(world, &[1, 2]));
     assert!(world.node(1).replica().cib().to_xml().contains("kept"), "{}", world.story());
+}
+
+/// The three that are missing could boot, and make a majority that knows nothing of a change.
+#[test]
+fn fewer_than_half_acknowledge_a_change_only_when_all_others_are_given_up() {
+    let mut world = World::new(5, &MACHINES.replace("host2 host3", "host2 host3 host4 host5"));
+    world.until("all run", |world| settled(world, 1) && both_run(world));
+    (3..=5).for_each(|host| world.power_off(HostId(host)));
+    world.pass(10_000);
+    for host in ["host4", "host5"] {
+        world.ask(1, proceed_without(host));
+        world.pass(1_000);
+    }
+    world.until("host3 is fenced", |world| {
+        matches!(world.node(1).replica().hosts[&HostId(3)].state, HostState::Down { .. }) && both_run(world)
+    });
+    let early = changes(&mut world, 1, "7");
+    world.pass(40_000);
+    assert!(!is_done(&world, early), "{}", world.story());
+    let warnings = world.status(1).warnings.join("\n");
+    assert!(warnings.contains("hafen quorum proceed-without host3"), "{warnings}");
+    world.ask(1, proceed_without("host3"));
+    let late = changes(&mut world, 2, "9");
+    world.until("the change is acknowledged", |world| is_done(world, late));
+}
+
+#[test]
+fn the_last_host_needs_no_new_confirmations_after_a_restart_of_its_daemon() {
+    let mut world = World::dark(3, MACHINES, |_| ());
+    world.boot(HostId(1));
+    for host in ["host2", "host3"] {
+        world.pass(60_000);
+        world.ask(1, proceed_without(host));
+    }
+    world.until("the machines run", |world| settled(world, 1) && both_run(world));
+    world.kill_daemon(HostId(1));
+    world.pass(100);
+    world.start_daemon(HostId(1));
+    world.until("it is back", |world| settled(world, 1));
+    let change = changes(&mut world, 1, "9");
+    world.until("the change is acknowledged", |world| is_done(world, change));
 }
 
 /// It may be the one that is cut off, and was fenced for it.

@@ -1,7 +1,5 @@
 //! When the invariants are looked at.
 
-use std::collections::BTreeSet;
-
 use hafen_node::Input;
 use hafen_node::membership::Phase;
 use hafen_protocol::client::{Request, StatusReport};
@@ -58,42 +56,31 @@ impl World {
         (membership.phase == Phase::Synchronised).then_some(view)
     }
 
-    /// The pairs of hosts that have not met yet.
-    fn still_apart(&self, pairs: &BTreeSet<(HostId, HostId)>) -> BTreeSet<(HostId, HostId)> {
-        let gone = |id: &HostId| !self.hosts.contains_key(id);
-        let meet = |one, other| self.view_of(one).is_some_and(|view| self.view_of(other) == Some(view));
-        pairs
-            .iter()
-            .filter(|(one, other)| !gone(one) && !gone(other) && !meet(*one, *other))
-            .copied()
-            .collect()
-    }
-
     /// Where an operator went on without a host, or two hosts without fencing were apart, one side knows nothing of the other until both
     /// meet: what it is told before is given up then. Whether any such hosts are still apart.
     fn is_divided(&mut self) -> bool {
-        let apart = self.still_apart(&self.divided);
-        if apart != self.divided {
-            self.divided = apart;
+        let gone = |id: &HostId| !self.hosts.contains_key(id);
+        let meet = |one, other| self.view_of(one).is_some_and(|view| self.view_of(other) == Some(view));
+        let over = |(one, other): &&(HostId, HostId)| gone(one) || gone(other) || meet(*one, *other);
+        let over: Vec<(HostId, HostId)> = self.divided.iter().filter(over).copied().collect();
+        if !over.is_empty() {
+            self.divided.retain(|pair| !over.contains(pair));
             self.clients.promises_end();
         }
         !self.divided.is_empty()
     }
 
     fn check_survival(&mut self, id: HostId, before_us: u64) {
-        // A host that was left out can return and make a majority with some of the others, while the rest goes on by the lowered quorum.
-        let may_lose = !self.left_out.is_empty();
-        self.left_out = self.still_apart(&self.left_out);
         // A change that overrides a missing quorum takes others with it.
         if self.options.overrides || self.is_divided() {
             return;
         }
         let Some(host) = self.hosts.get(&id) else { return };
         let Some(node) = host.node() else { return };
-        match acknowledged_changes_survive(&self.clients, node.replica().cib(), &host.uname, before_us) {
-            Some(_) if may_lose => self.clients.promises_end(),
-            Some(text) => self.violate(Invariant::AcknowledgedChangesSurvive, text),
-            None => {}
+        if let Some(text) =
+            acknowledged_changes_survive(&self.clients, node.replica().cib(), &host.uname, before_us)
+        {
+            self.violate(Invariant::AcknowledgedChangesSurvive, text);
         }
     }
 

@@ -141,11 +141,6 @@ impl World {
         if let Some(left) = host_of(name).filter(divides) {
             self.divided.insert((at.host, left));
         }
-        if let Some(left) = host_of(name).filter(|_| matches!(word, Advice::ProceedWithout { .. })) {
-            let ring = self.quorum.ring(at.host);
-            let followers = self.hosts.keys().filter(|host| self.quorum.ring(**host) == ring);
-            self.left_out.extend(followers.map(|host| (*host, left)));
-        }
         self.note_set_free(at, name);
         self.human_word_given(at.host);
         self.feed(at, Input::Client { request: requests::WORD, body });
