@@ -9,6 +9,7 @@ mod import;
 mod recheck;
 mod resource;
 mod sizes;
+mod storage;
 mod ties;
 
 use hafen_cib::Cib;

@@ -216,6 +216,11 @@ fn disks_are_followed() {
 }
 
 #[test]
+fn full_a_vm_does_not_stop_with_storage_that_it_has_left() {
+    disks::storage_that_was_left_is_released();
+}
+
+#[test]
 fn full_a_newer_overlay_is_not_passed_over() {
     disks::a_newer_overlay_is_not_passed_over();
 }

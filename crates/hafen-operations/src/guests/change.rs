@@ -1,6 +1,7 @@
 //! Reading and changing a definition. No change restarts the guest.
 
 use hafen_cib::Cib;
+use hafen_cib::views::Resource;
 use hafen_domain::{Followed, Guest, Hypervisor, Sizes};
 use hafen_protocol::client::ChangeRecord;
 use hafen_scheduler::GUESTS_DIFFER;
@@ -8,6 +9,8 @@ use hafen_vm::format_mib;
 
 use super::create::sizes_in_words;
 use super::resource::Ban;
+use super::storage::{named_by, remove_order};
+use super::ties::Fit;
 use super::{Prepared, refuse, stored};
 use crate::history::state_before;
 use crate::hypervisor::{DiskQuestion, Question, Session};
@@ -89,10 +92,30 @@ impl Prepared {
                 format!("  Its UEFI variables will be {path}. If that is missing, they are reset.")
             }),
         );
+        let is_running = running.is_some();
         let pending = running.and_then(|(_, found)| new.against(&found.live?));
         self.lines.extend(pending.map(|how| format!("  At its next start it will {how}.")));
         self.store(vm, new.clone(), &fit);
+        self.leave_storage(vm, (&old, &new), &fit, is_running);
         Ok(new)
+    }
+
+    /// Frees a stopped VM of the storage that its new definition does not need. The old files are not opened, since their server may be gone.
+    fn leave_storage(&mut self, vm: &str, (old, new): (&Guest, &Guest), fit: &Fit, is_running: bool) {
+        if fit.partly_checked.contains(&fit.home) {
+            return;
+        }
+        let mut needed = named_by(&self.base, new);
+        needed.extend(new.needs.iter().flat_map(|need| fit.storage(&self.base, need)).map(Resource::id));
+        for id in named_by(&self.base, old).difference(&needed) {
+            if is_running {
+                self.lines.push(format!(
+                    "  It keeps its constraints with {id}, which it may use until its next start."
+                ));
+            } else if remove_order(&mut self.work, vm, id) {
+                self.lines.push(format!("  It no longer depends on {id}."));
+            }
+        }
     }
 }
 

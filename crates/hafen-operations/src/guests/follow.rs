@@ -4,7 +4,7 @@ use hafen_cib::Cib;
 use hafen_domain::{Followed, Guest, Hypervisor, Need};
 use hafen_vm::{DEFINITION, VmAgent, virtual_machine};
 
-use super::resource::{order_after, storage_of};
+use super::storage::{left_by, order_after, remove_order, storage_of};
 use super::{Prepared, refuse, stored};
 use crate::capacity::set_value;
 use crate::hypervisor::{DiskQuestion, Found, Overlay, Question, Session};
@@ -60,7 +60,12 @@ impl Cluster {
             })?;
         }
         session.ask::<()>(&Question::Disks(DiskQuestion::SetBaseline(old.clone(), baseline)))?;
-        self.order_after_new_storage(&cib, vm, definition.needs.difference(&old.needs))
+        self.order_after_new_storage(&cib, vm, definition.needs.difference(&old.needs))?;
+        let mut work = cib.clone();
+        for storage in left_by(session, &cib, &old, &definition)? {
+            remove_order(&mut work, vm, storage);
+        }
+        self.commit_if_harmless(&cib, &work)
     }
 
     fn order_after_new_storage<'a>(

@@ -1,7 +1,6 @@
 //! A guest in the configuration: its resource, definition, sizes and constraints.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use hafen_cib::views::{Resource, ResourceKind};
 use hafen_cib::{Cib, Element};
@@ -11,6 +10,7 @@ use hafen_scheduler::explain::names;
 use hafen_scheduler::{parameters_digest, preview};
 use hafen_vm::{DEFINITION, XlConfig, format_mib, free_id};
 
+use super::storage::order_after;
 use super::ties::Fit;
 use super::{Prepared, all_stored, fill_host, refuse};
 use crate::capacity::set_value;
@@ -20,28 +20,7 @@ use crate::{Failure, reconfigured};
 /// The value that the previous release gave to all guests.
 const OLD_MIGRATION_TIMEOUT: &str = "1200s";
 
-/// The resource that mounts or activates a path, with the group or clone around it.
-pub(super) fn storage_of<'c>(cib: &'c Cib, path: &str) -> Option<Resource<'c>> {
-    let folder = |one: Resource<'_>| match one.agent_type() {
-        "Filesystem" => one.instance_attribute("directory").map(str::to_owned),
-        "LVM" => Some(format!("/dev/{}", one.instance_attribute("volgrpname")?)),
-        "pool" => Some(format!("/dev/{}", one.instance_attribute("volume_group")?)),
-        "replicas" => Some(format!("/dev/hafen/{}", one.instance_attribute("pool")?)),
-        "LVM-activate" => Some(format!(
-            "/dev/{}/{}",
-            one.instance_attribute("vgname")?,
-            one.instance_attribute("lvname").unwrap_or_default()
-        )),
-        _ => None,
-    };
-    let holders = cib
-        .primitives()
-        .filter_map(|one| Some((folder(one).filter(|folder| Path::new(path).starts_with(folder))?, one)));
-    let (_, innermost) = holders.max_by_key(|(folder, _)| folder.len())?;
-    std::iter::successors(Some(innermost), |one| one.parent()).last()
-}
-
-fn constrain(cib: &mut Cib, kind: &str, id: &str, attributes: &[(&str, &str)]) -> bool {
+pub(super) fn constrain(cib: &mut Cib, kind: &str, id: &str, attributes: &[(&str, &str)]) -> bool {
     let section = cib.section_or_new("constraints");
     let is_same =
         |one: Element<'_>| attributes.iter().all(|(name, value)| one.attribute(name) == Some(value));
@@ -52,20 +31,6 @@ fn constrain(cib: &mut Cib, kind: &str, id: &str, attributes: &[(&str, &str)]) -
     let new = cib.document_mut().append_new(section, kind).with("id", &id);
     attributes.iter().fold(new, |new, (name, value)| new.with(name, value));
     true
-}
-
-/// Makes a resource start after its storage, and on the same host. Returns whether that is new.
-pub(super) fn order_after(cib: &mut Cib, id: &str, storage: &str) -> bool {
-    if cib.resource(id).is_none_or(|resource| resource.parent().is_some()) {
-        return false;
-    }
-    constrain(cib, "rsc_order", &format!("{id}-after-{storage}"), &[("first", storage), ("then", id)]);
-    constrain(
-        cib,
-        "rsc_colocation",
-        &format!("{id}-with-{storage}"),
-        &[("rsc", id), ("with-rsc", storage), ("score", "INFINITY")],
-    )
 }
 
 /// A constraint by which the checks keep a VM off a host.

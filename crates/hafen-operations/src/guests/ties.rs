@@ -10,7 +10,7 @@ use hafen_vm::virtual_machine;
 
 use super::hosts::{Hosts, in_parallel};
 use super::refuse;
-use super::resource::storage_of;
+use super::storage::{providers, storage_of};
 use crate::hypervisor::{Offer, Question, Session, identities};
 use crate::{Cluster, Failure};
 
@@ -66,12 +66,7 @@ impl Fit {
 
     /// The resources that mount or activate the files of a need, however the definition spells them.
     pub(super) fn storage<'c>(&self, cib: &'c Cib, need: &Need) -> Vec<Resource<'c>> {
-        let Need::Path(_, path) = need else { return Vec::new() };
-        let offer = self.offers.get(need);
-        let own = storage_of(cib, path).or_else(|| storage_of(cib, &offer?.path));
-        let parts =
-            offer.into_iter().flat_map(|offer| &offer.parts).filter_map(|part| storage_of(cib, &part.path));
-        own.into_iter().chain(parts).collect()
+        providers(cib, need, self.offers.get(need))
     }
 }
 

@@ -74,6 +74,58 @@ pub(crate) fn are_followed() -> Option<()> {
     Some(())
 }
 
+pub(crate) fn storage_that_was_left_is_released() -> Option<()> {
+    let stand = Stand::cluster(2)?;
+    let shared = stand.shared();
+    // The agent looks for these programs, and needs neither for a bind mount.
+    let tools =
+        "for tool in modprobe fuser; do command -v $tool || ln -s /bin/true /usr/local/sbin/$tool; done";
+    for host in stand.hosts() {
+        stand.run(host, &format!("mkdir -p {shared}/old {shared}/new /var/lib/old /var/lib/new && {tools}"));
+    }
+    for pool in ["old", "new"] {
+        let mount = format!(
+            "device={shared}/{pool} directory=/var/lib/{pool} fstype=none options=bind force_unmount=false"
+        );
+        let text = format!(
+            "primitive {pool}-fs ocf:heartbeat:Filesystem params {mount}\nclone {pool} {pool}-fs meta interleave=true"
+        );
+        stand.run(
+            "host1",
+            &format!("echo '{text}' | hafen crm configure load update - && hafen crm_resource --wait"),
+        );
+    }
+    stand.run("host1", "truncate -s 2M /var/lib/old/a.img /var/lib/old/b.img");
+    let [first, second] = stand.tiny("vm1", "--disk /var/lib/old/a.img --disk /var/lib/old/b.img");
+    let depends_on = |pool: &str| {
+        let constraints = stand.run(second, "hafen cibadmin -Q -o constraints");
+        ["after", "with"].map(|kind| constraints.contains(&format!("vm1-{kind}-{pool}")))
+    };
+    stand.run(first, "virsh snapshot-create-as vm1 --disk-only --no-metadata --diskspec vda,file=/var/lib/new/a.qcow2 --diskspec vdb,snapshot=no");
+    stand.follows_to(second, "a.qcow2");
+    stand.run(first, "virsh blockcopy vm1 vdb /var/lib/new/b.img --format raw --wait --pivot");
+    until("the second disk has moved", || stand.stored(second).disks[1].source == "/var/lib/new/b.img");
+    stand.run(first, "hafen crm_resource --wait && sleep 2");
+    assert_eq!(
+        (depends_on("old"), depends_on("new")),
+        ([true; 2], [true; 2]),
+        "a backing file is still in the old pool"
+    );
+
+    stand.run(first, "virsh blockcopy vm1 vda /var/lib/new/a.img --format raw --wait --pivot");
+    until("the old pool is released", || depends_on("old") == [false; 2]);
+    let process = stand.processes(first, &["guest=vm1,"]);
+    stand.run(first, "hafen crm resource stop old && hafen crm_resource --wait");
+    assert_eq!(stand.processes(first, &["guest=vm1,"]), process);
+
+    stand.run(first, "hafen crm resource start old && hafen crm resource param vm1 set shutdown_timeout 1");
+    stand.run(first, "hafen vm stop vm1 && hafen crm_resource --wait");
+    let output = stand.run(first, "EDITOR='sed -i s,/var/lib/new,/var/lib/old,' hafen vm edit vm1 --yes");
+    assert!(output.contains("It no longer depends on new."), "{output}");
+    assert_eq!((depends_on("old"), depends_on("new")), ([true; 2], [false; 2]));
+    Some(())
+}
+
 pub(crate) fn a_newer_overlay_is_not_passed_over() -> Option<()> {
     let stand = Stand::cluster(2)?;
     let (shared, [first, second]) = (stand.shared(), stand.tiny("vm1", "--disk 2M"));
