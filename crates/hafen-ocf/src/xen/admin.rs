@@ -155,9 +155,10 @@ pub(crate) fn balloon(guest: &Guest) -> Result<(), String> {
 
 /// Takes the guest's file out of the folder of those that start at boot.
 pub(crate) fn release(guest: &Guest) -> Result<(), String> {
-    for path in files_in(AUTO_FOLDER).filter(|path| guest_in(path).is_some_and(|one| one.name == guest.name))
-    {
-        let aside = format!("/etc/xen/{}{RELEASED}", guest.id());
+    // xendomains also starts a copy such as `web.bak`.
+    let all = fs::read_dir(AUTO_FOLDER).into_iter().flatten().flatten().map(|entry| entry.path());
+    for path in all.filter(|path| guest_in(path).is_some_and(|one| one.name == guest.name)) {
+        let aside = format!("/etc/xen/{}{RELEASED}", path.file_name().unwrap_or_default().display());
         let done = if path.is_symlink() { fs::remove_file(&path) } else { fs::rename(&path, aside) };
         done.map_err(|error| format!("cannot remove {}: {error}", path.display()))?;
     }

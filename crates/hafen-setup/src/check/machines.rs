@@ -27,6 +27,7 @@ pub(super) fn judge(situation: &Situation, lines: &mut Lines) {
     }
     definitions(survey, lines);
     xendomains(survey, lines);
+    autostart(survey, lines);
     if survey.libvirts().next().is_none() {
         return;
     }
@@ -60,6 +61,16 @@ fn definitions(survey: &Survey, lines: &mut Lines) {
                 "Run `virsh undefine --keep-nvram --keep-tpm NAME` there. Shut a guest with a TPM down first",
             );
         }
+    }
+}
+
+fn autostart(survey: &Survey, lines: &mut Lines) {
+    for (name, facts) in survey.hosts.iter().filter(|(_, facts)| !facts.autostart.is_empty()) {
+        let what = format!(
+            "{name} has autostart on for {}: its next boot can run a guest twice",
+            names(&facts.autostart)
+        );
+        lines.error(Topic::Machines, what, SET_UP);
     }
 }
 
@@ -146,13 +157,6 @@ fn settings(survey: &Survey, lines: &mut Lines) {
         "libvirt-guests can start or stop guests past the cluster",
         SET_UP,
     );
-    for (name, facts) in survey.hosts.iter().filter(|(_, facts)| !facts.autostart.is_empty()) {
-        let what = format!(
-            "{name} has autostart on for {}: its next boot can run a guest twice",
-            names(&facts.autostart)
-        );
-        lines.error(Topic::Machines, what, SET_UP);
-    }
 }
 
 fn leases(survey: &Survey, lines: &mut Lines) {

@@ -1,6 +1,6 @@
 //! What a host tells about its libvirt and its Xen.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::{fs, thread};
 
 use serde::{Deserialize, Serialize};
@@ -18,7 +18,7 @@ pub struct VmFacts {
     pub libvirt: Option<LibvirtFacts>,
     /// The agents of the provider `hafen` that are installed.
     pub agents: Vec<String>,
-    /// The resources that libvirtd starts at boot.
+    /// The resources that libvirtd or xendomains starts at boot.
     pub autostart: Vec<String>,
     /// The resources whose files are missing or unusable.
     pub undefined: Vec<String>,
@@ -72,10 +72,13 @@ pub(super) fn gather(host: &Host, guests: &[Guest], targets: &[String]) -> Resul
             guests.iter().filter(|guest| is(guest, &host.paths)).map(|guest| guest.id.clone()).collect()
         };
         let pv = Some(ids(Guest::is_pv)).filter(|pv| !pv.is_empty() && lacks_shadow_paging(&host));
+        let mut autostart = BTreeSet::from_iter(ids(|guest, paths| guest.autostart(paths).is_some()));
+        autostart
+            .extend(xendomains::autostarts(&host.paths, &guests)?.into_iter().map(|(vm, _)| vm.id.clone()));
         Ok(VmFacts {
             libvirt,
             agents: agents(&host.paths),
-            autostart: ids(|guest, paths| guest.autostart(paths).is_some()),
+            autostart: Vec::from_iter(autostart),
             undefined: ids(Guest::lacks_definition),
             defined_twice: ids(Guest::is_defined_twice),
             libvirt_xen: ids(Guest::is_libvirt_xen),

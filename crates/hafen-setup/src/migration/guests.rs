@@ -1,6 +1,8 @@
 //! The cluster's guests, and what their definitions on this host say.
 
-use std::path::PathBuf;
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use hafen_cib::{Cib, Document};
@@ -12,6 +14,8 @@ use super::{in_time, libvirtd};
 use crate::{Host, Paths, SetupError, disk};
 
 const DAEMON_TIMEOUT: Duration = Duration::from_secs(10);
+/// Linux follows no more links in a row.
+const LINKS_MAXIMUM: usize = 40;
 
 /// A guest of libvirt or xl that the cluster manages.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,6 +75,15 @@ impl Guest {
         let in_file = || XlConfig::parse(&self.text(paths)?).value("name").map(str::to_owned);
         Some(self.name.clone().or_else(in_file).unwrap_or_else(|| self.id.clone()))
             .filter(|name| !name.contains('/'))
+    }
+
+    /// Whether it could not start without this file or link.
+    pub(super) fn starts_from(&self, paths: &Paths, path: &Path) -> bool {
+        let links = std::iter::successors(Some(paths.at(&self.file)), |link| {
+            Some(link.parent()?.join(fs::read_link(link).ok()?))
+        });
+        let identity = |path: &Path| fs::symlink_metadata(path).ok().map(|found| (found.dev(), found.ino()));
+        self.stored.is_none() && links.take(LINKS_MAXIMUM).any(|link| identity(&link) == identity(path))
     }
 
     /// Whether its file is missing or unusable here.

@@ -1,10 +1,12 @@
-//! Keeps Xen's `xendomains` service from saving, restoring or migrating VMs.
+//! Keeps Xen's `xendomains` service from saving, restoring, migrating or starting VMs.
 //!
 //! By default it saves all domains at shutdown, and restores them at boot before the cluster starts. A VM that has run on another
 //! host meanwhile then runs twice, with memory that is older than its disks.
 
 use std::fs;
 use std::path::PathBuf;
+
+use hafen_vm::XlConfig;
 
 use super::conf_file::ConfFile;
 use super::guests::{self, Guest};
@@ -16,6 +18,8 @@ const SAVE: &str = "XENDOMAINS_SAVE";
 /// Debian's script takes any value as "on", including `false`.
 const SWITCHES: [&str; 3] = [SAVE, "XENDOMAINS_RESTORE", "XENDOMAINS_MIGRATE"];
 const DEFAULT_SAVE_FOLDER: &str = "/var/lib/xen/save";
+const AUTO: &str = "XENDOMAINS_AUTO";
+const DEFAULT_AUTO_FOLDER: &str = "/etc/xen/auto";
 /// A folder in the folder of saved images. The script restores only plain files.
 const STALE_FOLDER: &str = ".stale";
 /// The unit stays on. At shutdown it runs after the drain, and shuts down the remaining VMs.
@@ -60,7 +64,62 @@ pub(super) fn saved_images(paths: &Paths, vms: &[Guest]) -> Result<Vec<(String, 
     Ok(vms.iter().filter_map(image).filter(|(_, image)| image.is_file()).collect())
 }
 
-/// Turns saving and restoring off, and moves the images of the cluster's VMs aside. Returns notes for the user.
+/// The files and links by which the service starts one of these VMs at boot. It takes all in its folder, also copies such as `web.bak`.
+pub(super) fn autostarts<'a>(
+    paths: &Paths,
+    vms: &'a [Guest],
+) -> Result<Vec<(&'a Guest, PathBuf)>, SetupError> {
+    let conf = ConfFile::load(paths, CONF)?;
+    let folder =
+        Some(conf.values(AUTO).last().unwrap_or(DEFAULT_AUTO_FOLDER)).filter(|value| value.starts_with('/'));
+    let entries = folder.into_iter().flat_map(|folder| fs::read_dir(paths.at(folder))).flatten().flatten();
+    let named = |path: PathBuf| {
+        let text = String::from_utf8_lossy(&disk::read(&path).ok()?).into_owned();
+        Some((XlConfig::parse(&text).value("name")?.to_owned(), path))
+    };
+    let visible = entries.filter(|entry| !entry.file_name().to_string_lossy().starts_with('.'));
+    let mut files: Vec<(String, PathBuf)> = visible.filter_map(|entry| named(entry.path())).collect();
+    files.sort();
+    let mut found = Vec::new();
+    for vm in vms.iter().filter(|_| !files.is_empty()) {
+        let name = vm.xen_name(paths);
+        found.extend(
+            files
+                .iter()
+                .filter(|(other, _)| name.as_ref() == Some(other))
+                .map(|(_, path)| (vm, path.clone())),
+        );
+    }
+    Ok(found)
+}
+
+/// Takes these VMs out of the folder of those that start at boot, unless a resource needs the file there. Returns notes for the user.
+fn end_autostart(paths: &Paths, vms: &[Guest]) -> Result<Vec<String>, SetupError> {
+    let mut notes = Vec::new();
+    for (vm, path) in autostarts(paths, vms)? {
+        let id = &vm.id;
+        if vm.starts_from(paths, &path) {
+            notes.push(format!(
+                "{id} still starts at boot, because its file is {}. Run `hafen vm import {id}`",
+                path.display()
+            ));
+        } else if path.is_symlink() {
+            disk::remove(&path)?;
+            notes.push(format!("autostart of {id} is now off: the cluster starts it"));
+        } else {
+            let aside =
+                paths.at(format!("/etc/xen/{}.before-hafen", path.file_name().unwrap_or_default().display()));
+            fs::rename(&path, &aside).map_err(SetupError::system("move", &path))?;
+            notes.push(format!(
+                "autostart of {id} is now off: the cluster starts it. Its file is now {}",
+                aside.display()
+            ));
+        }
+    }
+    Ok(notes)
+}
+
+/// Turns saving, restoring and the autostart of the cluster's VMs off, and moves the images of the cluster's VMs aside. Returns notes for the user.
 pub(super) fn disarm(host: &Host) -> Result<Vec<String>, SetupError> {
     let (paths, mut notes) = (host.paths.clone(), Vec::new());
     let mut conf = ConfFile::load(&paths, CONF)?;
@@ -79,7 +138,11 @@ pub(super) fn disarm(host: &Host) -> Result<Vec<String>, SetupError> {
     }
     let (folder, vms) = (save_folder(&paths)?, guests::of_cluster(host));
     let stale = folder.join(STALE_FOLDER);
-    for (vm, image) in in_time("reading the VMs' definitions", move || saved_images(&paths, &vms))? {
+    let (ended, images) = in_time("reading the VMs' definitions", move || {
+        Ok((end_autostart(&paths, &vms)?, saved_images(&paths, &vms)?))
+    })?;
+    notes.extend(ended);
+    for (vm, image) in images {
         let target = stale.join(image.file_name().unwrap_or_default());
         disk::create_folder(&stale, 0o700)?;
         fs::rename(&image, &target).map_err(SetupError::system("move", &image))?;
@@ -108,4 +171,53 @@ pub(super) fn restore(host: &Host) -> Result<(), SetupError> {
         libvirtd::systemctl(&["daemon-reload"])?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::symlink;
+
+    use hafen_cib::Cib;
+
+    use super::*;
+
+    #[test]
+    fn only_the_clusters_vms_lose_their_autostart_and_none_its_file() {
+        let root = tempfile::tempdir().unwrap();
+        let paths = Paths::new(root.path());
+        let at = |file: &str| paths.at(format!("/etc/xen/{file}"));
+        fs::create_dir_all(at("auto")).unwrap();
+        for (file, name) in [
+            ("web", "web"),
+            ("auto/web.bak", "web"),
+            ("auto/db", "db"),
+            ("auto/mail", "mail"),
+            ("auto/other", "other"),
+        ] {
+            fs::write(at(file), format!("name = '{name}'\n")).unwrap();
+        }
+        symlink("../web", at("auto/10-web")).unwrap();
+        symlink("auto/mail", at("mail")).unwrap();
+        let primitives = [("web", "web"), ("db", "auto/db"), ("mail", "mail")].map(|(id, file)| {
+            format!(
+                r#"<primitive id="{id}" class="ocf" provider="hafen" type="xen"><instance_attributes id="{id}-i">
+                <nvpair id="{id}-f" name="xmfile" value="/etc/xen/{file}"/></instance_attributes></primitive>"#
+            )
+        });
+        let xml = format!(
+            "<cib><configuration><resources>{}</resources></configuration></cib>",
+            primitives.concat()
+        );
+        let notes = end_autostart(&paths, &guests::of(&Cib::parse(&xml).unwrap())).unwrap().join("\n");
+
+        let mut left: Vec<_> =
+            fs::read_dir(at("auto")).unwrap().map(|entry| entry.unwrap().file_name()).collect();
+        left.sort();
+        assert_eq!(left, ["db", "mail", "other"]);
+        assert!(at("web").exists() && at("web.bak.before-hafen").exists());
+        assert!(
+            notes.contains("`hafen vm import db`") && notes.contains("`hafen vm import mail`"),
+            "{notes}"
+        );
+    }
 }

@@ -265,3 +265,24 @@ fn xendomains_no_longer_saves_or_restores_guests() {
     migration::close(stage.host(1)).unwrap();
     assert_eq!(stage.text(1, XENDOMAINS).unwrap(), DEBIANS);
 }
+
+#[test]
+fn a_guest_that_xendomains_starts_at_boot_is_an_error() {
+    for (setting, file, name, is_found) in [
+        ("", "/etc/xen/auto/10-web.bak", "web", true),
+        ("", "/etc/xen/auto/web", "other", false),
+        ("XENDOMAINS_AUTO=\"/srv/boot\"\n", "/srv/boot/web", "web", true),
+        ("XENDOMAINS_AUTO=\n", "/etc/xen/auto/web", "web", false),
+    ] {
+        let stage = Stage::new(1);
+        stage.write(1, "/etc/default/xendomains", setting);
+        stage.write(1, "/vm", "name = 'web'\n");
+        stage.write(1, file, &format!("name = \"{name}\"\n"));
+        let report = surveyed(&stage, cib("hafen", "xen", ""));
+        assert_eq!(
+            report.contains("Error host1 has autostart on for vm"),
+            is_found,
+            "{setting} {file}: {report}"
+        );
+    }
+}
