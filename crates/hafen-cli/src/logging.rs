@@ -14,7 +14,9 @@ const JOURNAL_VARIABLE: &str = "JOURNAL_STREAM";
 /// Has this process write what it says from now on.
 pub(crate) fn start() {
     let line = Line { with_priority: std::env::var_os(JOURNAL_VARIABLE).is_some() };
-    let log = tracing_subscriber::fmt().with_ansi(false).with_writer(std::io::stderr).event_format(line);
+    // The library would report a failed write on standard error again, and panic when that fails too.
+    let log = tracing_subscriber::fmt().log_internal_errors(false);
+    let log = log.with_ansi(false).with_writer(std::io::stderr).event_format(line);
     // Somebody who listens already hears it.
     let _ = log.with_max_level(Level::INFO).try_init();
 }
