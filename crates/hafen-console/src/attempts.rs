@@ -1,6 +1,7 @@
 //! How often somebody may try to log in: after some failures from an address, the next attempt from there has to wait.
 
 use std::collections::HashMap;
+use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
@@ -14,9 +15,10 @@ const MEMORY: Duration = Duration::from_secs(3_600);
 /// So many addresses are remembered.
 const ADDRESSES_MAXIMUM: usize = 10_000;
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug)]
 struct Failures {
-    count: u32,
+    /// By a hash of the user's name. A log-in clears only that user's failures, so it buys no guesses for other accounts.
+    counts: HashMap<u64, u32>,
     last: Instant,
     /// A password of theirs is being checked.
     is_asking: bool,
@@ -26,6 +28,7 @@ struct Failures {
 #[derive(Debug, Default)]
 pub(crate) struct Attempts {
     known: HashMap<IpAddr, Failures>,
+    hasher: RandomState,
 }
 
 /// A network that one person has: an IPv6 address is one of very many.
@@ -41,7 +44,8 @@ pub(crate) fn network(address: IpAddr) -> IpAddr {
 
 impl Failures {
     fn wait(&self) -> Duration {
-        let Some(more) = self.count.checked_sub(FREE_FAILURES) else { return Duration::ZERO };
+        let count = self.counts.values().fold(0_u32, |sum, count| sum.saturating_add(*count));
+        let Some(more) = count.checked_sub(FREE_FAILURES) else { return Duration::ZERO };
         let factor = 1_u32.checked_shl(more).unwrap_or(u32::MAX);
         WAIT_FIRST.saturating_mul(factor).min(WAIT_MAXIMUM)
     }
@@ -53,9 +57,14 @@ impl Attempts {
         self.known.retain(|_, one| now.saturating_duration_since(one.last) < MEMORY);
         let address = network(address);
         if self.known.len() >= ADDRESSES_MAXIMUM && !self.known.contains_key(&address) {
-            return Err(WAIT_FIRST);
+            let oldest = self.known.iter().min_by_key(|(_, one)| one.last).map(|(oldest, _)| *oldest);
+            self.known.retain(|other, _| Some(*other) != oldest);
         }
-        let one = self.known.entry(address).or_insert(Failures { count: 0, last: now, is_asking: false });
+        let one = self.known.entry(address).or_insert(Failures {
+            counts: HashMap::new(),
+            last: now,
+            is_asking: false,
+        });
         let waited = now.saturating_duration_since(one.last);
         match one.wait().checked_sub(waited).filter(|left| !left.is_zero()) {
             Some(left) => Err(left),
@@ -68,12 +77,15 @@ impl Attempts {
     }
 
     /// An attempt has ended.
-    pub(crate) fn end(&mut self, address: IpAddr, is_right: bool, now: Instant) {
-        let address = network(address);
+    pub(crate) fn end(&mut self, address: IpAddr, user: &str, is_right: bool, now: Instant) {
+        let Some(one) = self.known.get_mut(&network(address)) else { return };
+        let user = self.hasher.hash_one(user);
+        one.is_asking = false;
         if is_right {
-            self.known.remove(&address);
-        } else if let Some(one) = self.known.get_mut(&address) {
-            (one.count, one.last, one.is_asking) = (one.count.saturating_add(1), now, false);
+            one.counts.remove(&user);
+        } else {
+            let count = one.counts.entry(user).or_default();
+            (*count, one.last) = (count.saturating_add(1), now);
         }
     }
 }
@@ -89,29 +101,43 @@ mod tests {
         for _ in 0..FREE_FAILURES {
             attempts.begin(address, now).expect("free");
             assert!(attempts.begin(address, now).is_err(), "one at a time");
-            attempts.end(address, false, now);
+            attempts.end(address, "ops1", false, now);
         }
         let beside: IpAddr = "2001:db8::2".parse().expect("an address");
         assert_eq!(attempts.begin(beside, now), Err(WAIT_FIRST), "it is the same network");
         assert_eq!(attempts.begin("192.0.2.1".parse().expect("an address"), now), Ok(()));
         now += WAIT_FIRST;
         attempts.begin(address, now).expect("it has waited");
-        attempts.end(address, false, now);
+        attempts.end(address, "ops1", false, now);
         assert_eq!(attempts.begin(address, now), Err(WAIT_FIRST * 2));
         now += WAIT_FIRST * 2;
         attempts.begin(address, now).expect("it has waited");
-        attempts.end(address, true, now);
+        attempts.end(address, "ops1", true, now);
         assert_eq!(attempts.begin(address, now), Ok(()), "the right password ends it");
+    }
+
+    #[test]
+    fn a_log_in_buys_no_guesses_for_another_user() {
+        let (mut attempts, now, address) =
+            (Attempts::default(), Instant::now(), IpAddr::from([192, 0, 2, 1]));
+        for _ in 0..FREE_FAILURES {
+            for (user, is_right) in [("own", true), ("admin", false)] {
+                attempts.begin(address, now).expect("free");
+                attempts.end(address, user, is_right, now);
+            }
+        }
+        assert_eq!(attempts.begin(address, now), Err(WAIT_FIRST));
     }
 
     #[test]
     fn no_wait_is_endless_and_what_is_remembered_is_bounded() {
         let now = Instant::now();
-        let failures = Failures { count: u32::MAX, last: now, is_asking: false };
+        let failures =
+            Failures { counts: HashMap::from([(1, u32::MAX), (2, 1)]), last: now, is_asking: false };
         assert_eq!(failures.wait(), WAIT_MAXIMUM);
         let mut attempts = Attempts::default();
         for number in 0..(ADDRESSES_MAXIMUM as u32 + 10) {
-            let _ = attempts.begin(IpAddr::from(number.to_be_bytes()), now);
+            attempts.begin(IpAddr::from(number.to_be_bytes()), now).expect("a full table locks nobody out");
         }
         assert_eq!(attempts.known.len(), ADDRESSES_MAXIMUM);
         attempts.begin("::1".parse().expect("an address"), now + MEMORY).expect("the old ones are forgotten");

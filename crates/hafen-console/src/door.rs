@@ -1,7 +1,7 @@
 //! Whom the server lets in: it asks the guard, or looks into a lab's list.
 
 use std::collections::HashMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -64,14 +64,14 @@ impl Door {
         Ok((door, handover))
     }
 
-    /// Whether somebody may come in.
-    pub(crate) async fn ask(&self, user: &str, password: &str, address: &str) -> Verdict {
+    /// Whether somebody may come in, or without a password, whether they may stay.
+    pub(crate) async fn ask(&self, user: &str, password: Option<&str>, address: &str) -> Verdict {
         let Self::Guard { questions, waiting, number, places } = self else {
             return self.look_up(user, password);
         };
         let Ok(_place) = places.acquire().await else { return Verdict::Unknown("the console ends".into()) };
         let number = number.fetch_add(1, Ordering::Relaxed);
-        let (user, password, address) = (user.to_owned(), password.to_owned(), address.to_owned());
+        let (user, password, address) = (user.to_owned(), password.map(str::to_owned), address.to_owned());
         let (sender, answer) = oneshot::channel();
         locked(waiting).insert(number, sender);
         let line =
@@ -91,21 +91,19 @@ impl Door {
         verdict.unwrap_or_else(Verdict::Unknown)
     }
 
-    fn look_up(&self, user: &str, password: &str) -> Verdict {
+    fn look_up(&self, user: &str, password: Option<&str>) -> Verdict {
         let Self::Accounts(path) = self else { return Verdict::Wrong };
-        match is_known(path, user, password) {
-            Ok(true) => Verdict::Welcome,
-            Ok(false) => Verdict::Wrong,
-            Err(error) => Verdict::Unknown(format!("{}: {error}", path.display())),
-        }
+        let text = match std::fs::read_to_string(path) {
+            Ok(text) => text,
+            Err(error) => return Verdict::Unknown(format!("{}: {error}", path.display())),
+        };
+        let mut accounts = text.lines().filter_map(|line| line.split_once(' '));
+        let own = accounts.find(|(name, _)| *name == user).map(|(_, own)| own.trim());
+        let is_right = |own: &&str| {
+            !own.is_empty() && password.is_none_or(|given| is_same(own.as_bytes(), given.as_bytes()))
+        };
+        own.filter(is_right).map_or(Verdict::Wrong, Verdict::welcome)
     }
-}
-
-fn is_known(path: &Path, user: &str, password: &str) -> std::io::Result<bool> {
-    let text = std::fs::read_to_string(path)?;
-    let mut accounts = text.lines().filter_map(|line| line.split_once(' '));
-    let own = accounts.find(|(name, _)| *name == user).map(|(_, own)| own.trim().as_bytes());
-    Ok(own.is_some_and(|own| !own.is_empty() && is_same(own, password.as_bytes())))
 }
 
 /// Takes as long wherever they differ.
@@ -122,11 +120,11 @@ mod tests {
         let file = tempfile::NamedTempFile::new().expect("a file");
         std::fs::write(file.path(), "demo right one\nempty \n").expect("written");
         let door = Door::Accounts(file.path().to_owned());
-        assert_eq!(door.look_up("demo", "right one"), Verdict::Welcome);
+        assert_eq!(door.look_up("demo", Some("right one")), Verdict::welcome("right one"));
         for (user, password) in
             [("demo", "right"), ("demo", ""), ("empty", ""), ("", ""), ("other", "right one")]
         {
-            assert_eq!(door.look_up(user, password), Verdict::Wrong, "{user} {password}");
+            assert_eq!(door.look_up(user, Some(password)), Verdict::Wrong, "{user} {password}");
         }
     }
 }

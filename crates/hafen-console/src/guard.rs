@@ -19,6 +19,8 @@ use crate::{ConsoleError, PORT, Settings, locked};
 pub(crate) const GROUP: &str = "haclient";
 /// The user whose rights the server has: the daemon lets it ask with the rights of others.
 const USER: &str = "hacluster";
+/// The name of no account.
+const NO_USER: &str = "hafen-no-such-user";
 /// The service that PAM is asked for. Without a file of that name in `/etc/pam.d`, that of `other` counts.
 const SERVICE: &str = "hafen";
 /// No question and no certificate is longer, in bytes.
@@ -42,7 +44,8 @@ pub(crate) struct Handover {
 pub(crate) struct Question {
     pub(crate) number: u64,
     pub(crate) user: String,
-    pub(crate) password: String,
+    /// `None` for a user who is logged in already. Then only the account is checked.
+    pub(crate) password: Option<String>,
     pub(crate) address: String,
 }
 
@@ -57,13 +60,22 @@ pub(crate) struct Answer {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Verdict {
-    Welcome,
+    /// With a digest of the stored password, which changes when the account is locked or gets a new password.
+    Welcome(String),
     /// The name or the password is wrong; which of them, nobody is told.
     Wrong,
-    /// Both are right, and the user is not in the group.
+    /// The user is not in the group, and the password was not checked. Only the log may tell this from [`Verdict::Wrong`].
     NotInGroup,
     /// Nobody can find out.
     Unknown(String),
+}
+
+impl Verdict {
+    /// Admits a user whose password is stored like this.
+    pub(crate) fn welcome(stored: &str) -> Self {
+        let digest = ring::digest::digest(&ring::digest::SHA256, stored.as_bytes());
+        Self::Welcome(digest.as_ref().iter().map(|byte| format!("{byte:02x}")).collect())
+    }
 }
 
 impl Handover {
@@ -216,15 +228,17 @@ pub fn check_password() -> std::io::Result<()> {
     let mut text = String::new();
     std::io::stdin().take(LINE_BYTES_MAXIMUM).read_to_string(&mut text)?;
     let question: Question = serde_json::from_str(&text)?;
-    let verdict = match authenticate(SERVICE, &question.user, &question.password, &question.address) {
+    let Question { user, password, address, .. } = &question;
+    let is_member = said("id", &["-Gn", "--", user]).split_whitespace().any(|group| group == GROUP);
+    // Nobody may try the password of another account, or lock it by failures. PAM is still asked, so that the answer takes as long.
+    let asked = if is_member { user } else { NO_USER };
+    let verdict = match authenticate(SERVICE, asked, password.as_deref(), address) {
+        _ if !is_member => Verdict::NotInGroup,
         Err(PamError::Refused) => Verdict::Wrong,
         Err(PamError::Unusable(why)) => Verdict::Unknown(why),
-        Ok(())
-            if said("id", &["-Gn", "--", &question.user]).split_whitespace().any(|group| group == GROUP) =>
-        {
-            Verdict::Welcome
+        Ok(()) => {
+            Verdict::welcome(said("getent", &["shadow", "--", user]).split(':').nth(1).unwrap_or_default())
         }
-        Ok(()) => Verdict::NotInGroup,
     };
     writeln!(std::io::stdout(), "{}", serde_json::to_string(&verdict)?)
 }

@@ -36,7 +36,7 @@ use crate::guard::Handover;
 use crate::jobs::Jobs;
 use crate::live::Live;
 use crate::moves::Moves;
-use crate::sessions::Sessions;
+use crate::sessions::{Sessions, watch_accounts};
 use crate::{Connect, ConsoleError, Settings, api, assets, locked, metrics};
 
 /// So many connections at a time.
@@ -141,6 +141,27 @@ impl Console {
         let mut client = (self.connect)(timeout)?;
         client.act_as(user);
         Ok(client)
+    }
+
+    /// As [`Self::work`], and logs the request and whether the cluster accepted it. `what` is an infinitive, such as "fence host1".
+    pub(crate) async fn audited<T: Send + 'static>(
+        self: &Arc<Self>,
+        user: &User,
+        what: String,
+        act: impl FnOnce(&mut Cluster) -> Result<T, Refused> + Send + 'static,
+    ) -> Result<T, Refused> {
+        user.note(format_args!("asks to {what}"));
+        let who = user.clone();
+        // The work goes on when its request has timed out.
+        self.work(user, move |cluster| {
+            let outcome = act(cluster);
+            match &outcome {
+                Ok(_) => who.note(format_args!("accepted: {what}")),
+                Err(refused) => who.note(format_args!("not accepted: {what}: {}", refused.message)),
+            }
+            outcome
+        })
+        .await
     }
 
     /// Does something to the cluster with the rights of a user, as [`Self::block`] does.
@@ -251,6 +272,7 @@ impl Server {
     pub fn run(self) -> Result<Infallible, ConsoleError> {
         tracing::info!("the console listens on {}", self.url());
         let router = router(&self.console);
+        self.runtime.spawn(watch_accounts(Arc::clone(&self.console)));
         self.runtime.block_on(accept(self.listener, self.acceptor, router))
     }
 }

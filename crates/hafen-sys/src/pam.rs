@@ -106,13 +106,19 @@ unsafe extern "C" fn converse(
 }
 
 /// Asks PAM's service of that name (`/etc/pam.d`) whether the user may come in with the password, from that address.
+/// Without a password, only the account is checked: it may have expired since the log-in.
 ///
 /// # Errors
 /// The user may not, or PAM cannot be asked.
-pub fn authenticate(service: &str, user: &str, password: &str, address: &str) -> Result<(), PamError> {
+pub fn authenticate(
+    service: &str,
+    user: &str,
+    password: Option<&str>,
+    address: &str,
+) -> Result<(), PamError> {
     let text = |text: &str| CString::new(text).map_err(|_| PamError::Refused);
     let (service, user, address) = (text(service)?, text(user)?, text(address)?);
-    let mut password = Some(text(password)?);
+    let mut password = password.map(text).transpose()?;
     let unusable = |error: libloading::Error| {
         let source = std::error::Error::source(&error).map(ToString::to_string);
         PamError::Unusable(source.unwrap_or_else(|| error.to_string()))
@@ -133,6 +139,7 @@ pub fn authenticate(service: &str, user: &str, password: &str, address: &str) ->
     let check_account: Step = find(&library, c"pam_acct_mgmt").map_err(unusable)?;
     let end: Step = find(&library, c"pam_end").map_err(unusable)?;
 
+    let steps = [password.is_some().then_some(prove), Some(check_account)];
     let conversation = Conversation { converse, data: ptr::from_mut(&mut password).cast() };
     let mut handle: *mut c_void = ptr::null_mut();
     // SAFETY: all pointers live until `pam_end`.
@@ -144,7 +151,7 @@ pub fn authenticate(service: &str, user: &str, password: &str, address: &str) ->
     let answer = unsafe {
         set_item(handle, REMOTE_HOST, address.as_ptr().cast());
         let flags = SILENT | DISALLOW_NULL_PASSWORD;
-        let answers = [prove, check_account].into_iter().map(|step| step(handle, flags));
+        let answers = steps.into_iter().flatten().map(|step| step(handle, flags));
         let answer = answers.into_iter().find(|answer| *answer != SUCCESS).unwrap_or(SUCCESS);
         end(handle, answer);
         answer

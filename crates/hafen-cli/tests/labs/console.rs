@@ -1,5 +1,6 @@
 //! The web console: who gets in, what it makes of bad input, that the cluster does not depend on it, and its pages in a browser.
 
+mod accounts;
 mod api;
 mod http;
 mod large;
@@ -254,11 +255,11 @@ fn a_browser_logs_in_over_tls() {
     assert_eq!(log_in("https://example.org"), "2 403");
 }
 
-/// Writes a user database with `ops1` and `guest1`. `members` are in the group `haclient`.
+/// Writes a user database with `ops1` to `ops4` and `guest1`. `members` are in the group `haclient`.
 fn write_users(folder: &Path, members: &str) {
     let hashed = Command::new("openssl").args(["passwd", "-6", PASSWORD]).output().expect("openssl");
     let hashed = String::from_utf8(hashed.stdout).expect("text");
-    let users = ["ops1", "guest1"];
+    let users = ["ops1", "ops2", "ops3", "ops4", "guest1"];
     let passwd = users.map(|name| format!("{name}:x:60001:60001::/:/bin/sh\n")).concat();
     let shadow = users.map(|name| format!("{name}:{}:20000:0:99999:7:::\n", hashed.trim())).concat();
     let pam = "auth required pam_unix.so\naccount required pam_unix.so\n";
@@ -302,10 +303,11 @@ fn passwords_are_those_of_the_host() {
         let output = child.wait_with_output().expect("it ends");
         String::from_utf8_lossy(&output.stdout).trim().to_owned()
     };
-    assert_eq!(ask("ops1", PASSWORD), "\"welcome\"");
+    assert!(ask("ops1", PASSWORD).contains("welcome"));
     assert_eq!(ask("ops1", "guess"), "\"wrong\"");
     assert_eq!(ask("guest1", PASSWORD), "\"not-in-group\"");
-    assert_eq!(ask("nobody1", PASSWORD), "\"wrong\"");
+    assert_eq!(ask("guest1", "guess"), "\"not-in-group\"", "the password of another account is not tested");
+    assert_eq!(ask("nobody1", PASSWORD), "\"not-in-group\"");
     assert_eq!(ask("ops1", ""), "\"wrong\"");
 }
 

@@ -227,8 +227,8 @@ pub(crate) async fn confirm_off(
     Json(word): Json<Word>,
 ) -> Result<Json<Said>, Refused> {
     typed(&host, &word.typed)?;
-    user.note(format_args!("says that {host} is off ({})", word.how));
-    let said = console.work(&user, move |cluster| {
+    let what = format!("confirm that {host} is off ({})", word.how);
+    let said = console.audited(&user, what, move |cluster| {
         let advice = cluster.running()?.status().map_err(Failure::from)?.advice;
         let asks = asks_for(&advice, &host);
         if asks != word.asks.as_deref() {
@@ -257,8 +257,8 @@ pub(crate) async fn fence(
 ) -> Result<Json<Said>, Refused> {
     typed(&host, &order.typed)?;
     let how = if order.off && !order.drill { Fence::Off } else { Fence::Reboot };
-    user.note(format_args!("fences {host} ({})", how.as_str()));
-    let said = console.work(&user, move |cluster| {
+    let what = format!("fence {host} ({})", how.as_str());
+    let said = console.audited(&user, what, move |cluster| {
         let record = match order.drill.then(|| cluster.drill(&host, FENCING_SHOWN_WITHIN)).transpose()? {
             None => cluster.fence(&host, how, FENCING_SHOWN_WITHIN)?,
             Some(Drilled::Fenced(record)) => record,
@@ -285,8 +285,8 @@ pub(crate) async fn forget_fencings(
     user: User,
     Path(host): Path<String>,
 ) -> Result<StatusCode, Refused> {
-    user.note(format_args!("deletes the fencing history of {host}"));
-    console.work(&user, move |cluster| Ok(cluster.forget_fencings(&host)?)).await?;
+    let what = format!("delete the fencing history of {host}");
+    console.audited(&user, what, move |cluster| Ok(cluster.forget_fencings(&host)?)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -298,7 +298,7 @@ pub(crate) async fn acknowledge_alarms(
     user: User,
     Path(id): Path<String>,
 ) -> Result<StatusCode, Refused> {
-    user.note(format_args!("acknowledges the alarms of {id}"));
-    console.work(&user, move |cluster| Ok(cluster.acknowledge_alarms(&id)?)).await?;
+    let what = format!("acknowledge the alarms of {id}");
+    console.audited(&user, what, move |cluster| Ok(cluster.acknowledge_alarms(&id)?)).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -85,34 +85,35 @@ pub(crate) async fn log_in(
     let (asking, name) = (Arc::clone(&console), user.clone());
     let asked = tokio::spawn(async move {
         let verdict = match is_askable {
-            true => asking.door().ask(&name, &password, &ip.to_canonical().to_string()).await,
+            true => asking.door().ask(&name, Some(&password), &ip.to_canonical().to_string()).await,
             false => Verdict::Wrong,
         };
-        asking.attempts().end(ip, verdict == Verdict::Welcome, Instant::now());
+        asking.attempts().end(ip, &name, matches!(verdict, Verdict::Welcome(_)), Instant::now());
         verdict
     });
     let verdict = asked.await.unwrap_or_else(|error| Verdict::Unknown(error.to_string()));
     let who = User { name: user.clone(), address: ip };
-    let refused = |kind, text: String| Err(Refused::new(StatusCode::UNAUTHORIZED, kind, text));
-    match verdict {
-        Verdict::Welcome => {}
+    let refused =
+        || Err(Refused::new(StatusCode::UNAUTHORIZED, "wrong", "The user or the password is wrong"));
+    let password_digest = match verdict {
+        Verdict::Welcome(digest) => digest,
         Verdict::Wrong => {
             who.note("log-in refused");
-            return refused("wrong", "The user or the password is wrong".into());
+            return refused();
         }
         Verdict::NotInGroup => {
-            who.note(format_args!("log-in refused: not in the group {GROUP}"));
-            let text =
-                format!("{user} is not in the group {GROUP}: `usermod -aG {GROUP} {user}` on this host");
-            return refused("group", text);
+            who.note(format_args!(
+                "log-in refused: not in the group {GROUP}. `usermod -aG {GROUP} NAME` adds a user"
+            ));
+            return refused();
         }
         Verdict::Unknown(why) => {
             tracing::error!("passwords cannot be checked: {why}");
             let text = "Passwords cannot be checked now: the console's log on this host says why";
             return Err(Refused::new(StatusCode::SERVICE_UNAVAILABLE, "no-check", text));
         }
-    }
-    let token = console.sessions().begin(&user, Instant::now());
+    };
+    let token = console.sessions().begin(&who, password_digest, Instant::now());
     let token =
         token.ok_or_else(|| Refused::new(StatusCode::SERVICE_UNAVAILABLE, "random", "No random numbers"))?;
     who.note("logged in");

@@ -74,10 +74,10 @@ fn access_lists_hold_and_the_audit_log_says_who_did_what() {
     assert_eq!(ask(console.address, "POST /api/v1/log-in", &[JSON], &two_lines).status, 401);
     eventually("the last entry is written", || console.log().contains("log-in refused"));
     let log = console.log();
-    for entry in ["logged in", "applied: Stop mine", "refused: demo may not"] {
+    for entry in ["logged in", "applied: Stop mine", "refused: demo may not", "not accepted: fence host2"] {
         assert!(log.contains(&format!("audit: demo at 127.0.0.1: {entry}")), "{entry}: {log}");
     }
-    for absent in ["applied: Stop theirs", "audit: root", "guess", super::PASSWORD] {
+    for absent in ["applied: Stop theirs", "1: accepted", "audit: root", "guess", super::PASSWORD] {
         assert!(!log.contains(absent), "{absent}: {log}");
     }
 }
