@@ -9,7 +9,7 @@ use hafen_ownership::{Claim, Role};
 use hafen_protocol::client::LEFT_RUNNING;
 use hafen_protocol::message::Message;
 use hafen_protocol::{HostId, MemberId};
-use hafen_scheduler::{Action, Plan};
+use hafen_scheduler::{Action, ActionKind, Plan};
 
 use super::Node;
 use super::graph::Graph;
@@ -23,6 +23,7 @@ use crate::{events, history};
 
 impl Node {
     /// Lets a host's shutdown wait for its probes, which Pacemaker's rules do not. It would count as off with whatever they find.
+    /// A shutdown that will be refused waits for all other steps, because the refusal ends the plan before they begin.
     pub(super) fn probe_before_leaving(&self, plan: &mut Plan) {
         let shutdowns = plan.actions.iter().filter(|action| action.task() == "do_shutdown");
         let shutdowns: Vec<(u32, HostId)> = shutdowns
@@ -30,10 +31,11 @@ impl Node {
             .collect();
         for (shutdown, host) in shutdowns {
             let later = Graph::of(plan).with_followers([shutdown]);
+            let will_be_refused = self.is_kept_despite(plan, host);
             let is_awaited = |action: &&Action| {
-                action.router.is_none()
-                    && probe_of(action).is_some_and(|(at, _)| at == host)
-                    && !later.contains(&action.id)
+                let is_own_probe =
+                    action.router.is_none() && probe_of(action).is_some_and(|(at, _)| at == host);
+                (is_own_probe || will_be_refused) && action.id != shutdown && !later.contains(&action.id)
             };
             let mut inputs: BTreeSet<u32> =
                 plan.actions.iter().filter(is_awaited).map(|action| action.id).collect();
@@ -42,6 +44,38 @@ impl Node {
                 action.inputs = inputs.into_iter().collect();
             }
         }
+    }
+
+    /// Whether a resource keeps a host from leaving, and the plan does nothing with it there.
+    fn is_kept_despite(&self, plan: &Plan, host: HostId) -> bool {
+        let Some(HostRecord { uname, status, .. }) = self.replica.hosts.get(&host) else { return false };
+        let is_planned = |id: &str| {
+            let mut there = plan
+                .actions
+                .iter()
+                .filter(|action| action.node.as_ref().is_some_and(|node| node.uname == *uname));
+            there.any(
+                |action| matches!(&action.kind, ActionKind::Resource { resource, .. } if resource.id == id),
+            )
+        };
+        let shared = self.shared_with_silent_host(host).map(|(resource, _)| resource);
+        !status.arriving.keys().map(String::as_str).chain(shared).all(is_planned)
+    }
+
+    /// A resource of a host that a host without a daemon may run too, and that host's name. Plans leave such a resource alone everywhere.
+    fn shared_with_silent_host(&self, host: HostId) -> Option<(&str, &str)> {
+        let claims = &self.replica.hosts.get(&host)?.status.claims;
+        let is_silent =
+            |record: &HostRecord| matches!(record.state, HostState::DaemonLost | HostState::Joining);
+        let mut silent =
+            self.replica.hosts.iter().filter(|(other, record)| **other != host && is_silent(record));
+        silent.find_map(|(_, other)| {
+            // A daemon that was stopped may never come back, and a clone is meant to run on both.
+            let was_stopped = other.status.attributes.contains_key(LEFT_RUNNING);
+            let matters = |resource: &str| !was_stopped || self.replica.runs_once(resource);
+            let resource = claims.raised().find(|one| other.status.claims.may_run(one) && matters(one))?;
+            Some((resource, other.uname.as_str()))
+        })
     }
 
     /// Why a host must stay although the plan lets it leave.
@@ -63,18 +97,8 @@ impl Node {
             self.multicast(&Message::Forget { host, resource, operation: None, transition_key: None });
             return Some(why);
         }
-        // Plans leave a resource alone on all hosts while a host without a daemon may run it.
-        let is_silent =
-            |record: &HostRecord| matches!(record.state, HostState::DaemonLost | HostState::Joining);
-        let mut silent =
-            self.replica.hosts.iter().filter(|(other, record)| **other != host && is_silent(record));
-        let shared = silent.find_map(|(_, other)| {
-            // A daemon that was stopped may never come back, and a clone is meant to run on both.
-            let was_stopped = other.status.attributes.contains_key(LEFT_RUNNING);
-            let matters = |resource: &str| !was_stopped || self.replica.runs_once(resource);
-            let resource =
-                status.claims.raised().find(|one| other.status.claims.may_run(one) && matters(one))?;
-            Some(format!("{name} cannot leave yet: it runs {resource}, and {} may run it, too", other.uname))
+        let shared = self.shared_with_silent_host(host).map(|(resource, other)| {
+            format!("{name} cannot leave yet: it runs {resource}, and {other} may run it, too")
         });
         let why =
             format!("{name} cannot leave yet: the others first record that its watchdog will be disarmed");

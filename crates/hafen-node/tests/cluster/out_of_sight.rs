@@ -338,3 +338,24 @@ fn a_coordinator_that_has_just_booted_stops_what_others_run_without_quorum() {
     assert!(world.node(1).is_coordinator());
     world.until("it stops", |world| running_on(world, "vm1").is_empty());
 }
+
+/// The target's probe began before the migration ended, so it must be probed again. That follows only from the stop on the source.
+#[test]
+fn a_host_that_cannot_leave_yet_holds_up_no_other_step() {
+    let mut world = slow_migration(MACHINES);
+    world.fencing_fails = true;
+    world.agents.slow.insert(("vm1".into(), "monitor".into()), 60_000);
+    world.sequencer(Input::Partition(vec![part(&[3]), part(&[1, 2, 4, 5])]));
+    world.pass(5_000);
+    world.ask(3, Request::Shutdown);
+    world.pass(15_000);
+    world.sequencer(Input::Partition(vec![part(&[1, 2, 3, 4, 5])]));
+    world.until("five", |world| all_synchronised(world, &[1, 2, 3, 4, 5]));
+    world.agents.slow.remove(&("vm1".into(), "monitor".into()));
+    let (name, value) = ("target-role".to_owned(), Some("Stopped".to_owned()));
+    let edits = vec![Edit::ResourceMeta { resource: "vm1".to_owned(), name, value }];
+    world
+        .ask(2, Request::Change { edits, without_quorum: false, origin: "a test".to_owned(), written: None });
+    world.pass(300_000);
+    assert!(is_off(&world, 2, 3) && running_on(&world, "vm1").is_empty(), "{}", world.story());
+}
