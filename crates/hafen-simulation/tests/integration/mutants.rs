@@ -118,7 +118,7 @@ fn taking_what_follows_a_copy_for_saved_is_caught_by_settles() {
 fn believing_humans_rather_than_devices_is_caught_by_at_most_one_active() {
     // Both halves may also acknowledge changes.
     let by = [Invariant::AtMostOneActive, Invariant::AdviceIsSafe];
-    is_caught(Mutant::BelieveHumans, &by, 43);
+    is_caught(Mutant::BelieveHumans, &by, Seed { kind: Kind::Storm, number: 19 });
 }
 
 #[test]
