@@ -1,4 +1,4 @@
-//! Who is logged in. A session ends with its process, a while after its last use, after half a day, and when its account changes.
+//! Console sessions. One ends after 30 idle minutes, after 12 hours, when its account changes, and when the console restarts.
 
 use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;

@@ -1,4 +1,4 @@
-//! What a log-in gives away, and how long a session outlasts its account.
+//! Tests that sessions end with their accounts, and that a refused log-in reveals no password.
 
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
