@@ -34,7 +34,10 @@ impl HostRecord {
     /// Hafen's own agents leave an arriving guest paused.
     pub(crate) fn unguarded_arrival(&self) -> Option<&str> {
         let runs_at_once = |order: &&Execute| !handover::is_kept_by(order.provider.as_deref(), &order.agent);
-        let order = self.status.arriving.values().find(runs_at_once).filter(|_| self.status.was_down)?;
+        // Beside a release without the ledger there is no mark. Every release erases the record of a host that is down.
+        let is_erased = self.status.results_through == 0 && self.status.resources.is_empty();
+        let was_down = self.status.was_down || is_erased;
+        let order = self.status.arriving.values().find(runs_at_once).filter(|_| was_down)?;
         Some(&order.resource)
     }
 }

@@ -248,8 +248,12 @@ fn a_watchdog_proves_nothing_for_a_target_that_may_have_booted_and_got_a_running
     let watchdogs = MACHINES.replace("</cluster_property_set>", option).replace("host1 host2 host3", "none");
     let own_agent =
         watchdogs.replacen(r#"provider="test" type="vm""#, r#"provider="hafen" type="libvirt""#, 1);
-    for (cib, source_is_lost) in [(&watchdogs, false), (&watchdogs, true), (&own_agent, true)] {
+    let (neither, lost_source, upgrade) = ((false, false), (true, false), (false, true));
+    for (cib, (source_is_lost, is_upgrade)) in
+        [(&watchdogs, neither), (&watchdogs, lost_source), (&watchdogs, upgrade), (&own_agent, lost_source)]
+    {
         let mut world = slow_migration(cib);
+        world.without_ledger.extend(is_upgrade.then_some(HostId(5)));
         world.power_off(HostId(3));
         world.until("the target is fenced", |world| is_off(world, 2, 3));
         if source_is_lost {
