@@ -337,12 +337,14 @@ impl Node {
         self.requests_synchronised();
     }
 
-    /// Whether the members that have greeted are a majority of the configured hosts. One that only joins has nothing that
-    /// the others know, and stands for none of them; one that hangs has told nothing.
+    /// How many configured hosts have greeted. One that only joins has nothing that the others know, and stands for none of
+    /// them; one that hangs has told nothing.
+    fn configured_here(&self) -> usize {
+        self.membership.present().iter().filter(|host| self.replica.configured.contains_key(host)).count()
+    }
+
     pub(super) fn majority_is_here(&self) -> bool {
-        let configured = &self.replica.configured;
-        let present = self.membership.present();
-        present.iter().filter(|host| configured.contains_key(host)).count() * 2 > configured.len()
+        self.configured_here() * 2 > self.replica.configured.len()
     }
 
     /// Why the configuration cannot be changed while a host is away that may know more than those that are here.
@@ -375,7 +377,7 @@ impl Node {
 
     /// Why fewer than half of the hosts cannot change the configuration, although the others are off.
     fn minority_warning(&self, advice_list: &mut AdviceList) -> Option<String> {
-        let is_minority = self.membership.present().len() * 2 < self.replica.configured.len();
+        let is_minority = self.configured_here() * 2 < self.replica.configured.len();
         let names: Vec<&str> = self.hosts_that_may_return().map(|(_, uname)| uname.as_str()).collect();
         let first = names.first().filter(|_| is_minority && self.replica.lost_hosts().next().is_none())?;
         let way_out = advice_list.add(Advice::ProceedWithout { host: (*first).to_owned() });

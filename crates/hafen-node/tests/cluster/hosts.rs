@@ -69,6 +69,24 @@ fn confirm_off(world: &mut World, host: &str) {
     world.ask(3, Request::ConfirmOff { host: host.into(), origin: "a test".into() });
 }
 
+#[test]
+fn a_host_that_is_still_joining_does_not_hide_the_advice_for_a_minority() {
+    let mut world = World::dark(3, MACHINES, |bus| bus.two_node = true);
+    (1..=3).for_each(|host| world.boot(HostId(host)));
+    world.until("three", |world| settled(world, 1));
+    (1..=3).for_each(|host| world.power_off(HostId(host)));
+    world.list_hosts(&[3, 4]);
+    (3..=4).for_each(|host| world.boot(HostId(host)));
+    world.pass(5_000);
+    world.ask(3, Request::ProceedWithout { host: "host1".into(), origin: "a test".into() });
+    confirm_off(&mut world, "host2");
+    world.pass(60_000);
+    let warnings = world.status(3).warnings.join("\n");
+    assert!(warnings.contains("hafen quorum proceed-without host2"), "{warnings}\n{}", world.story());
+    world.ask(3, Request::ProceedWithout { host: "host2".into(), origin: "a test".into() });
+    world.until("host4 has joined", |world| configured(world, 3).len() == 2);
+}
+
 /// host3 is off, and has never heard of host4, which runs vm1. Each of the two has quorum alone, and they cannot reach each other.
 fn joined_while_host3_was_off() -> World {
     let there = r#"<constraints><rsc_location id="there" rsc="vm1" node="host4" score="INFINITY"/>
