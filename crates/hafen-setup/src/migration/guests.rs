@@ -77,13 +77,13 @@ impl Guest {
             .filter(|name| !name.contains('/'))
     }
 
-    /// Whether it could not start without this file or link.
-    pub(super) fn starts_from(&self, paths: &Paths, path: &Path) -> bool {
+    /// Whether its resource names this file or link, also through other links.
+    pub(super) fn uses_file(&self, paths: &Paths, path: &Path) -> bool {
         let links = std::iter::successors(Some(paths.at(&self.file)), |link| {
             Some(link.parent()?.join(fs::read_link(link).ok()?))
         });
         let identity = |path: &Path| fs::symlink_metadata(path).ok().map(|found| (found.dev(), found.ino()));
-        self.stored.is_none() && links.take(LINKS_MAXIMUM).any(|link| identity(&link) == identity(path))
+        links.take(LINKS_MAXIMUM).any(|link| identity(&link) == identity(path))
     }
 
     /// Whether its file is missing or unusable here.

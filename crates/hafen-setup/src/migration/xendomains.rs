@@ -3,8 +3,9 @@
 //! By default it saves all domains at shutdown, and restores them at boot before the cluster starts. A VM that has run on another
 //! host meanwhile then runs twice, with memory that is older than its disks.
 
+use std::collections::BTreeSet;
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use hafen_vm::XlConfig;
 
@@ -20,6 +21,8 @@ const SWITCHES: [&str; 3] = [SAVE, "XENDOMAINS_RESTORE", "XENDOMAINS_MIGRATE"];
 const DEFAULT_SAVE_FOLDER: &str = "/var/lib/xen/save";
 const AUTO: &str = "XENDOMAINS_AUTO";
 const DEFAULT_AUTO_FOLDER: &str = "/etc/xen/auto";
+/// The service is a bash script that includes its settings. So its `$XENDOMAINS_AUTO/*` leaves out the paths in this variable.
+const SKIPPED: &str = "GLOBIGNORE";
 /// A folder in the folder of saved images. The script restores only plain files.
 const STALE_FOLDER: &str = ".stale";
 /// The unit stays on. At shutdown it runs after the drain, and shuts down the remaining VMs.
@@ -64,14 +67,32 @@ pub(super) fn saved_images(paths: &Paths, vms: &[Guest]) -> Result<Vec<(String, 
     Ok(vms.iter().filter_map(image).filter(|(_, image)| image.is_file()).collect())
 }
 
+fn auto_folder(conf: &ConfFile) -> Option<&str> {
+    Some(conf.values(AUTO).last().unwrap_or(DEFAULT_AUTO_FOLDER)).filter(|value| value.starts_with('/'))
+}
+
+fn skipped(conf: &ConfFile) -> BTreeSet<String> {
+    conf.values(SKIPPED)
+        .last()
+        .into_iter()
+        .flat_map(|list| list.split_terminator(':'))
+        .map(str::to_owned)
+        .collect()
+}
+
+/// A file of the autostart folder as the script spells it. `None` if the shell would not take that literally.
+fn pattern_of(conf: &ConfFile, file: &Path) -> Option<String> {
+    let pattern = format!("{}/{}", auto_folder(conf)?, file.file_name()?.to_str()?);
+    pattern.chars().all(|letter| letter.is_alphanumeric() || "/._-+@,= ".contains(letter)).then_some(pattern)
+}
+
 /// The files and links by which the service starts one of these VMs at boot. It takes all in its folder, also copies such as `web.bak`.
 pub(super) fn autostarts<'a>(
     paths: &Paths,
     vms: &'a [Guest],
 ) -> Result<Vec<(&'a Guest, PathBuf)>, SetupError> {
     let conf = ConfFile::load(paths, CONF)?;
-    let folder =
-        Some(conf.values(AUTO).last().unwrap_or(DEFAULT_AUTO_FOLDER)).filter(|value| value.starts_with('/'));
+    let (folder, skipped) = (auto_folder(&conf), skipped(&conf));
     let entries = folder.into_iter().flat_map(|folder| fs::read_dir(paths.at(folder))).flatten().flatten();
     let named = |path: PathBuf| {
         let text = String::from_utf8_lossy(&disk::read(&path).ok()?).into_owned();
@@ -79,6 +100,7 @@ pub(super) fn autostarts<'a>(
     };
     let visible = entries.filter(|entry| !entry.file_name().to_string_lossy().starts_with('.'));
     let mut files: Vec<(String, PathBuf)> = visible.filter_map(|entry| named(entry.path())).collect();
+    files.retain(|(_, path)| pattern_of(&conf, path).is_none_or(|pattern| !skipped.contains(&pattern)));
     files.sort();
     let mut found = Vec::new();
     for vm in vms.iter().filter(|_| !files.is_empty()) {
@@ -93,16 +115,31 @@ pub(super) fn autostarts<'a>(
     Ok(found)
 }
 
-/// Takes these VMs out of the folder of those that start at boot, unless a resource needs the file there. Returns notes for the user.
+/// Makes the service skip a file of its autostart folder. Returns whether the file's name allows that.
+fn skip(paths: &Paths, file: &Path) -> Result<bool, SetupError> {
+    let mut conf = ConfFile::load(paths, CONF)?;
+    let (Some(folder), Some(pattern)) = (auto_folder(&conf), pattern_of(&conf, file)) else {
+        return Ok(false);
+    };
+    let mut all = skipped(&conf);
+    // With this variable set, `*` would also match hidden files.
+    all.extend([pattern, format!("{folder}/.*")]);
+    conf.set(&format!("{SKIPPED}='{}'", Vec::from_iter(all).join(":")));
+    conf.save().map(|()| true)
+}
+
+/// Takes these VMs out of the folder of those that start at boot. A file that a resource needs there is skipped. Returns notes for the user.
 fn end_autostart(paths: &Paths, vms: &[Guest]) -> Result<Vec<String>, SetupError> {
     let mut notes = Vec::new();
     for (vm, path) in autostarts(paths, vms)? {
         let id = &vm.id;
-        if vm.starts_from(paths, &path) {
-            notes.push(format!(
-                "{id} still starts at boot, because its file is {}. Run `hafen vm import {id}`",
-                path.display()
-            ));
+        if vms.iter().any(|vm| vm.uses_file(paths, &path)) {
+            let file = path.display();
+            notes.push(if skip(paths, &path)? {
+                format!("autostart of {id} is now off: xendomains skips {file}. See {CONF}")
+            } else {
+                format!("{id} still starts at boot. Move {file} out of that folder, and change the resource's xmfile")
+            });
         } else if path.is_symlink() {
             disk::remove(&path)?;
             notes.push(format!("autostart of {id} is now off: the cluster starts it"));
@@ -185,6 +222,7 @@ mod tests {
     fn only_the_clusters_vms_lose_their_autostart_and_none_its_file() {
         let root = tempfile::tempdir().unwrap();
         let paths = Paths::new(root.path());
+        fs::create_dir_all(paths.at("/etc/default")).unwrap();
         let at = |file: &str| paths.at(format!("/etc/xen/{file}"));
         fs::create_dir_all(at("auto")).unwrap();
         for (file, name) in [
@@ -193,6 +231,7 @@ mod tests {
             ("auto/db", "db"),
             ("auto/mail", "mail"),
             ("auto/other", "other"),
+            ("auto/.web.swp", "web"),
         ] {
             fs::write(at(file), format!("name = '{name}'\n")).unwrap();
         }
@@ -208,16 +247,15 @@ mod tests {
             "<cib><configuration><resources>{}</resources></configuration></cib>",
             primitives.concat()
         );
-        let notes = end_autostart(&paths, &guests::of(&Cib::parse(&xml).unwrap())).unwrap().join("\n");
+        let vms = guests::of(&Cib::parse(&xml).unwrap());
+        end_autostart(&paths, &vms).unwrap();
 
-        let mut left: Vec<_> =
-            fs::read_dir(at("auto")).unwrap().map(|entry| entry.unwrap().file_name()).collect();
-        left.sort();
-        assert_eq!(left, ["db", "mail", "other"]);
-        assert!(at("web").exists() && at("web.bak.before-hafen").exists());
-        assert!(
-            notes.contains("`hafen vm import db`") && notes.contains("`hafen vm import mail`"),
-            "{notes}"
-        );
+        assert!(["web", "web.bak.before-hafen", "auto/db", "mail"].iter().all(|file| at(file).exists()));
+        assert_eq!(autostarts(&paths, &vms).unwrap(), []);
+        let root = root.path().display();
+        let settings = fs::read_to_string(paths.at(CONF)).unwrap().replace("/etc/", &format!("{root}/etc/"));
+        let script = format!("{settings}\necho {root}/etc/xen/auto/*");
+        let started = std::process::Command::new("bash").args(["-c", &script]).output().unwrap().stdout;
+        assert_eq!(String::from_utf8(started).unwrap().trim(), at("auto/other").to_str().unwrap());
     }
 }
