@@ -324,14 +324,32 @@ pub(crate) fn now() -> u64 {
 /// [`Failure::NoCib`]
 pub fn valid_cib(path: &Path, text: &str) -> Result<Cib, Failure> {
     let no_cib = |why: String| Failure::NoCib { path: path.to_owned(), why };
+    if text.trim().is_empty() {
+        return Err(no_cib("the file is empty. `cibadmin --empty` prints a CIB to begin with".to_owned()));
+    }
     let cib = Cib::parse(text).map_err(|error| no_cib(error.to_string()))?;
     fault(&cib).map_or(Ok(cib), |why| Err(no_cib(why)))
 }
 
+/// Reads a source to its end. One with more than `limit` bytes is refused without being read whole.
+pub fn read_within(source: impl std::io::Read, limit: usize) -> std::io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    std::io::Read::read_to_end(&mut source.take(limit as u64 + 1), &mut bytes)?;
+    if bytes.len() > limit {
+        let text = format!("the file is larger than {} MiB", limit >> 20);
+        return Err(std::io::Error::new(std::io::ErrorKind::FileTooLarge, text));
+    }
+    Ok(bytes)
+}
+
+/// The content of a CIB or of crm text, unpacked and in UTF-8 as far as its encoding is known.
+pub fn read_plain(source: impl std::io::Read) -> std::io::Result<Vec<u8>> {
+    plain(read_within(source, hafen_cib::xml::Limits::DEFAULT.size_bytes)?).map_err(std::io::Error::other)
+}
+
 /// The text of a file that holds a CIB, unpacked and in UTF-8.
 pub fn read_text(path: &Path) -> std::io::Result<String> {
-    let bytes = plain(std::fs::read(path)?).map_err(std::io::Error::other)?;
-    String::from_utf8(bytes).map_err(std::io::Error::other)
+    String::from_utf8(read_plain(std::fs::File::open(path)?)?).map_err(std::io::Error::other)
 }
 
 fn read(path: &Path) -> Result<String, Failure> {

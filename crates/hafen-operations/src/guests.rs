@@ -23,6 +23,7 @@ pub use create::{DiskWish, NewGuest, Storage};
 pub(crate) use hosts::Hosts;
 pub use import::Import;
 pub(crate) use sizes::fill_host;
+pub use storage::OLD_STORAGE;
 
 use crate::cluster::now;
 use crate::hypervisor::{NewFile, Question};

@@ -54,7 +54,8 @@ impl Findings {
             let is_told = self.warnings.iter().any(|warning| warning.contains(name));
             if options::find(options, name).is_some()
                 || is_told
-                || [hafen_vm::DEFINITION, hafen_operations::STOPPED_UNTIL_BOOT].contains(&name)
+                || [hafen_vm::DEFINITION, hafen_operations::OLD_STORAGE, hafen_operations::STOPPED_UNTIL_BOOT]
+                    .contains(&name)
             {
                 continue;
             }

@@ -1,7 +1,6 @@
 //! Reading and changing a definition. No change restarts the guest.
 
 use hafen_cib::Cib;
-use hafen_cib::views::Resource;
 use hafen_domain::{Followed, Guest, Hypervisor, Sizes};
 use hafen_protocol::client::ChangeRecord;
 use hafen_scheduler::GUESTS_DIFFER;
@@ -9,7 +8,7 @@ use hafen_vm::format_mib;
 
 use super::create::sizes_in_words;
 use super::resource::Ban;
-use super::storage::{named_by, remove_order};
+use super::storage::{named_by, needed_by, old_storage, remove_order, set_old_storage};
 use super::ties::Fit;
 use super::{Prepared, refuse, stored};
 use crate::history::state_before;
@@ -100,22 +99,22 @@ impl Prepared {
         Ok(new)
     }
 
-    /// Frees a stopped VM of the storage that its new definition does not need. The old files are not opened, since their server may be gone.
+    /// Frees a VM of the storage that its new definition does not need. The old files are not opened, since their server may be gone.
+    /// A running VM still uses them, so the periodic check frees it later.
     fn leave_storage(&mut self, vm: &str, (old, new): (&Guest, &Guest), fit: &Fit, is_running: bool) {
-        if fit.partly_checked.contains(&fit.home) {
-            return;
-        }
-        let mut needed = named_by(&self.base, new);
-        needed.extend(new.needs.iter().flat_map(|need| fit.storage(&self.base, need)).map(Resource::id));
-        for id in named_by(&self.base, old).difference(&needed) {
-            if is_running {
-                self.lines.push(format!(
-                    "  It keeps its constraints with {id}, which it may use until its next start."
-                ));
+        let mut before = old_storage(&self.base, vm);
+        before.extend(named_by(&self.base, old).into_iter().map(str::to_owned));
+        let is_deferred = is_running || fit.partly_checked.contains(&fit.home);
+        let (needed, mut kept) = (needed_by(&self.base, new, fit), Vec::new());
+        for id in before.difference(&needed) {
+            if is_deferred {
+                kept.push(id.as_str());
+                self.lines.push(format!("  It depends on {id} as long as it may use that."));
             } else if remove_order(&mut self.work, vm, id) {
                 self.lines.push(format!("  It no longer depends on {id}."));
             }
         }
+        set_old_storage(&mut self.work, vm, &kept);
     }
 }
 

@@ -14,6 +14,7 @@ use hafen_vm::{VirtualMachine, VmAgent, virtual_machines};
 
 use super::Prepared;
 use super::resource::{Ban, is_banned};
+use super::storage::{needed_by, old_storage, remove_order, set_old_storage};
 use super::ties::{Answers, Fit, Shortfall, needs_of};
 use crate::cluster::now;
 use crate::hypervisor::{Found, INCOMPATIBLE_CPU};
@@ -96,6 +97,35 @@ impl Prepared {
         }
     }
 
+    /// Frees a VM of the storage that an edit has left, once no running guest can use it.
+    fn release_old_storage(&self, subject: &Subject, answers: &Answers, work: &mut Cib) -> Option<()> {
+        let (id, definition) = (&subject.vm.id, &subject.definition);
+        let old = Some(old_storage(&self.base, id)).filter(|old| !old.is_empty())?;
+        let (homes, live) = match &subject.running {
+            Some((host, found)) => (vec![host.clone()], Some(found.live.as_ref()?)),
+            None => self.hosts.must_be_complete().ok().map(|()| (self.homes(id, &[]), None))?,
+        };
+        let fit = answers.fit(&self.base, &needs_of(definition, live), &homes)?;
+        // The backing files of a file that was not examined could be anywhere.
+        let is_unknown = |need: &Need| matches!(need, Need::Path(..)) && !fit.offers.contains_key(need);
+        if fit.partly_checked.contains(&fit.home)
+            || live.is_some_and(|live| live.needs.iter().any(is_unknown))
+        {
+            return None;
+        }
+        let in_use = live.map(|live| needed_by(&self.base, live, &fit)).unwrap_or_default();
+        let (needed, mut kept) = (needed_by(&self.base, definition, &fit), Vec::new());
+        for storage in old.difference(&needed) {
+            if in_use.contains(storage) {
+                kept.push(storage.as_str());
+            } else {
+                remove_order(work, id, storage);
+            }
+        }
+        set_old_storage(work, id, &kept);
+        Some(())
+    }
+
     fn obstacles(&self, subject: &Subject, answers: &Answers) -> Vec<Obstacle> {
         let Some((home, found)) = subject.running.as_ref().filter(|_| subject.vm.allow_migrate) else {
             return Vec::new();
@@ -129,12 +159,13 @@ impl Prepared {
 }
 
 impl Cluster {
-    /// Checks all VMs on all hosts that answer, and updates their bans, their migration obstacles and the sizes. Returns whether a host
+    /// Checks all VMs on all hosts that answer, and updates their constraints, their migration obstacles and the sizes. Returns whether a host
     /// is banned for lacking something, which can change at any time.
     pub fn recheck_guests(&mut self) -> Result<bool, Failure> {
         let mut change = self.prepare()?;
         let subjects = change.subjects();
         let mut obstacles: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        let mut released = change.base.clone();
         for hypervisor in [Hypervisor::Kvm, Hypervisor::LibvirtXen, Hypervisor::Xl] {
             let own: Vec<&Subject> =
                 subjects.iter().filter(|one| one.definition.hypervisor == hypervisor).collect();
@@ -153,6 +184,7 @@ impl Cluster {
                 }
                 if subject.is_stored {
                     change.update_bans(subject, &answers);
+                    change.release_old_storage(subject, &answers, &mut released);
                 }
             }
         }
@@ -178,6 +210,7 @@ impl Cluster {
             }
         }
         self.commit_if_harmless(&change.base, &change.work)?;
+        self.commit_if_harmless(&change.base, &released)?;
         let has_lacking =
             subjects.iter().any(|one| {
                 change.hosts.all.iter().any(|host| {

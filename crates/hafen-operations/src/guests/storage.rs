@@ -8,8 +8,33 @@ use hafen_cib::views::Resource;
 use hafen_domain::{Guest, Need, Role};
 
 use super::resource::constrain;
+use super::ties::Fit;
 use crate::Failure;
+use crate::capacity::set_value;
 use crate::hypervisor::{Found, Offer, Question, Session};
+
+/// The meta attribute with the storage that a VM's definition has left while the VM ran.
+pub const OLD_STORAGE: &str = "old-storage";
+
+pub(super) fn old_storage(cib: &Cib, vm: &str) -> BTreeSet<String> {
+    let list = cib.resource(vm).and_then(|resource| resource.meta(OLD_STORAGE));
+    list.into_iter().flat_map(str::split_whitespace).map(str::to_owned).collect()
+}
+
+pub(super) fn set_old_storage(cib: &mut Cib, vm: &str, storage: &[&str]) {
+    let Some(primitive) = cib.resource(vm).map(|resource| resource.element().node()) else { return };
+    if storage.is_empty() {
+        cib.remove_pair(primitive, "meta_attributes", OLD_STORAGE);
+    } else {
+        set_value(cib, primitive, "meta_attributes", OLD_STORAGE, storage.join(" "));
+    }
+}
+
+/// The storage that a guest has files on, as far as its home could examine them.
+pub(super) fn needed_by(cib: &Cib, guest: &Guest, fit: &Fit) -> BTreeSet<String> {
+    let found = guest.needs.iter().flat_map(|need| fit.storage(cib, need)).map(Resource::id);
+    found.chain(named_by(cib, guest)).map(str::to_owned).collect()
+}
 
 /// The resource that mounts or activates a path, with the group or clone around it.
 pub(super) fn storage_of<'c>(cib: &'c Cib, path: &str) -> Option<Resource<'c>> {

@@ -123,6 +123,19 @@ pub(crate) fn storage_that_was_left_is_released() -> Option<()> {
     let output = stand.run(first, "EDITOR='sed -i s,/var/lib/new,/var/lib/old,' hafen vm edit vm1 --yes");
     assert!(output.contains("It no longer depends on new."), "{output}");
     assert_eq!((depends_on("old"), depends_on("new")), ([true; 2], [false; 2]));
+
+    stand.run(first, "hafen vm start vm1 && hafen crm_resource --wait");
+    stand.run(first, "EDITOR='sed -i s,/var/lib/old,/var/lib/new,' hafen vm edit vm1 --yes");
+    stand.run(first, "hafen crm_resource --wait && sleep 15");
+    assert_eq!(
+        (depends_on("old"), depends_on("new")),
+        ([true; 2], [true; 2]),
+        "it still runs from the old pool"
+    );
+    stand.run(first, "hafen crm resource restart vm1 && hafen crm_resource --wait");
+    until("the restart has released the old pool", || depends_on("old") == [false; 2]);
+    assert_eq!(depends_on("new"), [true; 2]);
+    assert!(!stand.run(first, "hafen cibadmin -Q").contains("old-storage"));
     Some(())
 }
 
