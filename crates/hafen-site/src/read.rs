@@ -154,7 +154,14 @@ fn hosts(
     let mut section = Section { lines, table, title: "[hosts]".to_owned(), line, host: None, findings };
     let mut numbers = BTreeMap::new();
     for (host, item) in table.iter() {
-        if let Some(table) =
+        // The name goes into files such as DRBD's.
+        if !is_word(host, "-._") {
+            section.wrong(
+                host,
+                format!("{host:?} is not a host's name"),
+                "Write the name that `hafen status` shows",
+            );
+        } else if let Some(table) =
             item.as_table_like().filter(|own| own.contains_key("number") || own.contains_key("role"))
         {
             let (title, line) = (host.to_owned(), line_of_key(lines, section.table, host));

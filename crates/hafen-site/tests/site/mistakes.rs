@@ -57,6 +57,7 @@ fn each_mistake_is_named_with_its_line() {
         has(Site::read(format!("{HOSTS}{sections}").as_bytes()).expect_err(sections), told);
     }
     has(Site::read(&b""[..]).expect_err("empty"), "needs a section [hosts]");
+    has(Site::read(&b"[hosts]\n\"a; }\\n\" = 11\n"[..]).expect_err("a name"), "is not a host's name");
 }
 
 #[test]
