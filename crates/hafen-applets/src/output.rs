@@ -1,16 +1,15 @@
 //! What an applet prints, as text or as Pacemaker's XML, and the exit statuses of Pacemaker's tools.
 
 use std::fs::File;
-use std::io::{IsTerminal, Read, Write};
+use std::io::{IsTerminal, Write};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, ExitCode};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use hafen_cib::text;
 use hafen_cib::xml::{escaped_content, escaped_value};
 use hafen_client::{CTIME, Client, ClientError, SOCKET_PATH, SOCKET_VARIABLE, tell_waits};
-use hafen_operations::Failure;
+use hafen_operations::{Failure, read_plain};
 
 use super::lab;
 use super::options::{Given, OUTPUT_AS, OUTPUT_TO, Spec};
@@ -20,12 +19,10 @@ pub(super) const STANDARD_INPUT: &str = "-";
 
 /// The text of a file that is named on the command line, unpacked and in UTF-8; `-` is the standard input.
 pub(super) fn input(file: &str) -> std::io::Result<Vec<u8>> {
-    let mut content = Vec::new();
     match file {
-        STANDARD_INPUT => drop(std::io::stdin().lock().read_to_end(&mut content)?),
-        _ => content = std::fs::read(file)?,
+        STANDARD_INPUT => read_plain(std::io::stdin().lock()),
+        _ => read_plain(File::open(file)?),
     }
-    text::plain(content).map_err(std::io::Error::other)
 }
 
 /// The version of Pacemaker whose tools these stand in for.

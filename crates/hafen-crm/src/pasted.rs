@@ -10,6 +10,10 @@ const ESCAPE: char = '\u{1b}';
 /// inside of plain quotes stays as it is written.
 #[must_use]
 pub fn plain_text(text: &str) -> Cow<'_, str> {
+    // Classic Mac OS ends each line with a carriage return alone.
+    if text.trim_end().contains('\r') && !text.trim_end().contains('\n') {
+        return Cow::Owned(plain_text(&text.replace('\r', "\n")).into_owned());
+    }
     if text.is_ascii() && !text.contains(ESCAPE) {
         return Cow::Borrowed(text);
     }
@@ -66,6 +70,7 @@ mod tests {
     fn what_only_looks_like_blanks_and_quotes_is_made_plain() {
         for (pasted, plain) in [
             ("primitive\u{a0}a Dummy", "primitive a Dummy"),
+            ("primitive a Dummy\rprimitive\u{a0}b Dummy\r", "primitive a Dummy\nprimitive b Dummy\n"),
             ("params x=“a b” y=‘c’", "params x=\"a b\" y='c'"),
             ("\u{1b}[32mprimitive\u{1b}[0m a", "primitive a"),
             ("\u{1b}]0;title\u{7}primitive a", "primitive a"),

@@ -47,10 +47,14 @@ pub(crate) struct Line {
 
 /// The longest text that is read.
 pub const TEXT_BYTES_MAXIMUM: usize = 64 << 20;
+const STATEMENTS_MAXIMUM: usize = 200_000;
+const WORDS_MAXIMUM: usize = 2_000_000;
 
 struct Reader<'t> {
     text: &'t str,
     at: usize,
+    /// The words and comments so far.
+    words: usize,
 }
 
 impl Reader<'_> {
@@ -159,7 +163,7 @@ impl Reader<'_> {
 
 /// The lines of a text that say something. A line that begins with `#` is a comment.
 pub(crate) fn lines(text: &str, problems: &mut Vec<Diagnostic>) -> Vec<Line> {
-    let mut reader = Reader { text, at: 0 };
+    let mut reader = Reader { text, at: 0, words: 0 };
     let mut lines = Vec::new();
     let mut before = Vec::new();
     if text.starts_with('\u{feff}') {
@@ -176,13 +180,19 @@ pub(crate) fn lines(text: &str, problems: &mut Vec<Diagnostic>) -> Vec<Line> {
             Some('#') => {
                 let start = reader.at;
                 reader.skip_comment();
+                reader.words += 1;
                 before.extend(text.get(start..reader.at).map(comments::joined));
-                continue;
             }
             Some(_) => {
                 let comments = std::mem::take(&mut before);
                 lines.push(Line { comments, ..line(&mut reader, problems) });
             }
+        }
+        if lines.len() > STATEMENTS_MAXIMUM || reader.words > WORDS_MAXIMUM {
+            let message =
+                format!("the text has more than {STATEMENTS_MAXIMUM} statements or {WORDS_MAXIMUM} words");
+            *problems = vec![Diagnostic::new(Span::default(), message)];
+            return Vec::new();
         }
     }
     lines
@@ -207,12 +217,13 @@ fn line(reader: &mut Reader<'_>, problems: &mut Vec<Diagnostic>) -> Line {
         reader.skip_blank();
         words.push(raw_word(reader));
     }
-    loop {
+    while reader.words <= WORDS_MAXIMUM {
         reader.skip_blank();
         match reader.peek() {
             None | Some('\n') => break,
             Some(_) => words.push(reader.word(problems)),
         }
+        reader.words += 1;
     }
     let end = words.last().map_or(reader.at, |word| word.span.end);
     Line { words, span: Span { start, end }, comments: Vec::new() }

@@ -22,6 +22,7 @@ const STARTUP_SECONDS_MAXIMUM: u64 = 24 * 60 * 60;
 const STARTUP_LOOK: Duration = Duration::from_millis(500);
 /// More of the end of a log is not shown.
 const LOG_BYTES_MAXIMUM: usize = 1024 * 1024;
+const CONF_BYTES_MAXIMUM: usize = 16 << 20;
 
 /// Does it by a command of hafen: its words, and those that were given.
 fn hafen(shell: &Shell, own: &[&str], given: &[String]) -> Outcome {
@@ -186,7 +187,9 @@ fn conf_path() -> PathBuf {
 
 fn conf_text(shell: &Shell) -> Result<String, ExitCode> {
     let path = conf_path();
-    std::fs::read_to_string(&path)
+    std::fs::File::open(&path)
+        .and_then(|file| hafen_operations::read_within(file, CONF_BYTES_MAXIMUM))
+        .and_then(|bytes| String::from_utf8(bytes).map_err(std::io::Error::other))
         .map_err(|error| shell.failed(&format!("{}: {}", path.display(), output::reason(&error))))
 }
 
