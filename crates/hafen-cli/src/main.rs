@@ -10,16 +10,17 @@ mod commands;
 mod exit;
 mod logging;
 mod target;
+mod trial;
 
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, ExitCode};
 
-use clap::Parser;
+use clap::{Args, FromArgMatches, Parser};
 use hafen_daemon::bundles;
 
-use arguments::Arguments;
+use arguments::{Arguments, Connection};
 
 fn main() -> ExitCode {
     let words: Vec<OsString> = std::env::args_os().collect();
@@ -38,10 +39,30 @@ fn main() -> ExitCode {
     if let Some(applet) = words.get(1).and_then(|word| hafen_applets::named(word)) {
         return applet(words.into_iter().skip(1).collect());
     }
-    match Arguments::try_parse_from(words) {
+    match Arguments::try_parse_from(&words) {
         Ok(arguments) => exit::report(commands::run(arguments)),
-        Err(error) => exit::usage(&error),
+        Err(error) => match applet_in_lab(&words) {
+            Some((connection, call)) => exit::report(run_in_lab(&connection, call)),
+            None => exit::usage(&error),
+        },
     }
+}
+
+/// Splits a line like `hafen --lab DIR crm status` into the options that choose a lab and the applet's call.
+fn applet_in_lab(words: &[OsString]) -> Option<(Connection, &[OsString])> {
+    let mut starts = (1..words.len()).filter(|at| hafen_applets::named(&words[*at]).is_some());
+    starts.find_map(|at| {
+        let options =
+            Connection::augment_args(clap::Command::new("hafen")).try_get_matches_from(&words[..at]);
+        let connection = Connection::from_arg_matches(&options.ok()?).ok()?;
+        (connection.lab.is_some() || connection.host.is_some()).then_some((connection, &words[at..]))
+    })
+}
+
+fn run_in_lab(connection: &Connection, call: &[OsString]) -> anyhow::Result<ExitCode> {
+    let socket = target::lab_socket(connection)?;
+    let mut command = Command::new(std::env::current_exe()?);
+    Err(command.arg0("hafen").args(call).env(hafen_client::SOCKET_VARIABLE, socket).exec().into())
 }
 
 /// Runs an agent as the executor does: the action is the only argument (fence agents read it from standard input).

@@ -41,6 +41,16 @@ pub(crate) fn connect(connection: &Connection) -> anyhow::Result<Client> {
     Ok(client)
 }
 
+/// The socket of the lab's host of `--host`, or else of its first host that answers.
+pub(crate) fn lab_socket(connection: &Connection) -> anyhow::Result<PathBuf> {
+    let lab = Lab::open(&Layout::chosen(connection.lab.as_deref()))?;
+    let host = match &connection.host {
+        Some(host) => host.clone(),
+        None => lab.any_client(Duration::from_secs(connection.timeout_seconds.into()))?.0,
+    };
+    Ok(lab.daemon_socket(&host)?)
+}
+
 /// Why this host's daemon does not answer: a command was interrupted, or this host has left its cluster.
 fn explained(error: ClientError) -> anyhow::Error {
     let is_away = match &error {

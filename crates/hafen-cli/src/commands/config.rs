@@ -1,7 +1,7 @@
 //! `hafen config`.
 
 use std::io::{Read, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::Context;
@@ -17,10 +17,7 @@ use super::editing::{cluster, guarded, manner, tell};
 use super::text::wrapped;
 use crate::arguments::{ConfigCommand, Connection};
 use crate::exit::WrongInput;
-use crate::target;
-
-/// The environment's word for the CIB that Pacemaker's tools are to take.
-const FILE_VARIABLE: &str = "CIB_file";
+use crate::{target, trial};
 
 /// A configuration of more than this is none (64 MiB, the bound of the daemon's socket).
 const FILE_BYTES_MAXIMUM: u64 = 60 << 20;
@@ -37,13 +34,10 @@ pub(super) fn run(command: ConfigCommand, connection: &Connection) -> anyhow::Re
         }
         ConfigCommand::History { last, json } => history(last, json, connection)?,
         ConfigCommand::Undo { version, assent } => undo(version.as_deref(), assent.yes, connection)?,
-        ConfigCommand::Translate { file, dry_run, without_quorum } => {
-            let named = || std::env::var_os(FILE_VARIABLE).filter(|file| !file.is_empty()).map(PathBuf::from);
-            match file.or_else(named) {
-                Some(file) => translate_file(&file, dry_run)?,
-                None => translate_cluster(dry_run, without_quorum, connection)?,
-            }
-        }
+        ConfigCommand::Translate { file, dry_run, without_quorum } => match file.or_else(trial::file) {
+            Some(file) => translate_file(&file, dry_run)?,
+            None => translate_cluster(dry_run, without_quorum, connection)?,
+        },
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -34,11 +34,12 @@ mod vm;
 use std::process::ExitCode;
 
 use crate::arguments::{Arguments, Command, LinkCommand, PkiCommand};
-use crate::exit;
+use crate::{exit, trial};
 
 /// Runs a subcommand.
 pub(crate) fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
     let connection = &arguments.connection;
+    trial::check(&arguments.command)?;
     match arguments.command {
         Command::Init(options) => setup::init(options),
         Command::Join(options) => setup::join(options),

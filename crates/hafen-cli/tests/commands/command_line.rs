@@ -269,3 +269,51 @@ fn what_a_host_s_processes_say_has_its_priority() {
     assert!(said[0].starts_with("<4>records of the journal could not be read"), "{said:?}");
     assert!(said[1].starts_with("<6>the executor accepts a daemon pid="), "{said:?}");
 }
+
+/// Runs a shell line in an empty folder, without a daemon and with 2 GB of memory. `$H` is the program.
+fn in_shell(line: &str) -> (i32, String) {
+    let folder = tempfile::tempdir().expect("a folder");
+    let mut command = Command::new("sh");
+    command.args(["-c", &format!("ulimit -v 2000000; $H cibadmin --empty >cib.xml; {line}")]);
+    command.env("H", env!("CARGO_BIN_EXE_hafen")).env("HAFEN_SOCKET", "daemon.sock").env("HAFEN_LAB", "lab");
+    let output = command.current_dir(folder.path()).output().expect("sh runs");
+    (output.status.code().expect("an exit status"), String::from_utf8_lossy(&output.stderr).into_owned())
+}
+
+#[test]
+fn a_trial_on_a_file_does_not_change_the_cluster() {
+    for variable in ["CIB_file", "CIB_shadow"] {
+        for words in ["vm stop vm1", "node standby host1", "fence now host1", "config undo", "shutdown --all"]
+        {
+            let (status, text) = in_shell(&format!("{variable}=cib.xml $H {words}"));
+            assert!(status == 65 && text.contains(&format!("Unset {variable}")), "{words}: {status} {text}");
+        }
+        let (status, text) = in_shell(&format!("{variable}=cib.xml $H vm list"));
+        assert_eq!(status, 69, "it asks the daemon: {text}");
+    }
+    assert_eq!(in_shell("CIB_file=cib.xml $H config translate").0, 0);
+    assert_eq!(in_shell("CIB_shadow=try $H config translate").0, 65);
+}
+
+#[test]
+fn a_tool_behind_the_option_of_a_lab_asks_only_that_lab() {
+    let (status, text) = in_shell("$H --lab elsewhere crm status");
+    assert!(status == 69 && text.contains("elsewhere"), "{status} {text}");
+}
+
+#[test]
+fn input_that_is_empty_or_too_large_is_refused_with_its_cause() {
+    let load = "CIB_file=cib.xml $H crm configure load update";
+    for (line, cause) in [
+        (": >cib.xml; CIB_file=cib.xml $H cibadmin -Q".to_owned(), "the file is empty"),
+        ("CIB_file=/dev/zero $H cibadmin -Q".to_owned(), "larger than 256 MiB"),
+        (format!("{load} /dev/zero"), "larger than 256 MiB"),
+        (format!("yes a | head -c 1M >text; {load} text"), "more than 200000 statements"),
+        (format!("yes a | head -c 60M | tr '\\n' ' ' >text; {load} text"), "2000000 words"),
+        (format!("yes '#' | head -c 4M >text; {load} text"), "2000000 words"),
+        ("COROSYNC_MAIN_CONFIG_FILE=/dev/zero $H crm corosync show".to_owned(), "larger than 16 MiB"),
+    ] {
+        let (status, text) = in_shell(&line);
+        assert!((1..128).contains(&status) && text.contains(cause), "{line}: {status} {text}");
+    }
+}

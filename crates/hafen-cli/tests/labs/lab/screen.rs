@@ -234,7 +234,10 @@ fn a_signal_ends_the_screen_and_the_terminal_is_as_it_was() {
     let (lab, _lease) = up(&place, hosts(1));
     drop(answering(&lab));
     let file = place.layout().root().join("screen.pid");
-    for (words, signal) in [("crm_mon", Signal::TERM), ("status --watch", Signal::HUP)] {
+    let named = format!("--lab {} crm_mon", place.layout().root().display());
+    for (words, signal) in
+        [("crm_mon", Signal::TERM), (&named, Signal::TERM), ("status --watch", Signal::HUP)]
+    {
         let program = format!("sh -c 'echo $$ >{}; exec {EXECUTABLE} {words}'", file.display());
         let mut terminal = Terminal::new(&and_after(&program), place.layout().root(), &[]);
         terminal.until("it is shown", |_, seen| seen.contains("hosts online"));

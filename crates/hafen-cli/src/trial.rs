@@ -1,0 +1,59 @@
+//! With `CIB_file` or `CIB_shadow`, Pacemaker's tools work on a file. A trial like that must not change the running cluster.
+
+use std::path::PathBuf;
+
+use crate::arguments::{
+    AlertCommand, Command, ConfigCommand, FenceCommand, SiteCommand, StorageCommand, VmCommand,
+};
+use crate::exit::WrongInput;
+
+const FILE_VARIABLE: &str = "CIB_file";
+const SHADOW_VARIABLE: &str = "CIB_shadow";
+
+fn path_in(variable: &str) -> Option<PathBuf> {
+    std::env::var_os(variable).filter(|value| !value.is_empty()).map(PathBuf::from)
+}
+
+/// The file that `CIB_file` names.
+pub(crate) fn file() -> Option<PathBuf> {
+    path_in(FILE_VARIABLE)
+}
+
+/// Whether a command changes what a file can stand for: the configuration, or the state of resources and hosts.
+fn changes_cluster(command: &Command) -> bool {
+    match command {
+        Command::Vm(command) => !matches!(
+            command,
+            VmCommand::List
+                | VmCommand::Show { .. }
+                | VmCommand::Hosts { .. }
+                | VmCommand::Console { .. }
+                | VmCommand::Screen { .. }
+        ),
+        Command::Config(ConfigCommand::Translate { file: named, dry_run, .. }) => {
+            !dry_run && named.is_none() && file().is_none()
+        }
+        Command::Config(command) => {
+            !matches!(command, ConfigCommand::Show { .. } | ConfigCommand::History { .. })
+        }
+        Command::Fence(command) => !matches!(command, FenceCommand::History { .. }),
+        Command::Alert(command) => !matches!(command, AlertCommand::List { .. }),
+        Command::Storage(command) => !matches!(command, StorageCommand::List { .. }),
+        Command::Site(command) => matches!(command, SiteCommand::Apply { .. }),
+        Command::Alarm(arguments) => arguments.command.is_some(),
+        Command::Quorum(arguments) => arguments.command.is_some(),
+        Command::Balance { apply, .. } => *apply,
+        Command::Node(_) | Command::Shutdown { .. } | Command::Remove { .. } => true,
+        _ => false,
+    }
+}
+
+/// Refuses such a command during a trial.
+pub(crate) fn check(command: &Command) -> Result<(), WrongInput> {
+    match [SHADOW_VARIABLE, FILE_VARIABLE].into_iter().find(|variable| path_in(variable).is_some()) {
+        Some(variable) if changes_cluster(command) => Err(WrongInput(format!(
+            "{variable} is set, but this command works only on the running cluster. Unset {variable}, or change the file with `hafen crm`"
+        ))),
+        _ => Ok(()),
+    }
+}
