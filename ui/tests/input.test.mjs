@@ -161,6 +161,12 @@ test('a long press opens the same menu as a right click, and taps move the machi
 
 test('say that a lost host is off, and log out', async () => {
   const host = await loseHost(page);
+  const name = await page.locator(`.host[data-host=${host}] .vm`).first().getAttribute('data-name');
+  await page.goto(`${url}/vm/${name}`);
+  await page.getByText(`It may still run on ${host}.`).waitFor();
+  await page.getByRole('link', { name: `${host} is off`, exact: true }).waitFor();
+  await page.goto(url);
+  await page.getByRole('link', { name: `Is ${host} off?` }).waitFor();
   await use(page.getByRole('link', { name: `Is ${host} off?` }), '!');
   await page
     .getByText(/^starts on/)

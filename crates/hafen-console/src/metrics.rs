@@ -9,7 +9,7 @@ use axum::extract::{ConnectInfo, State};
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
-use hafen_protocol::client::StatusReport;
+use hafen_protocol::client::{StatusReport, UNKNOWN};
 
 use crate::access::User;
 use crate::answers::Refused;
@@ -97,8 +97,9 @@ fn text(status: Option<&StatusReport>) -> String {
     let resources = || status.resources.iter().map(|one| (format!("resource=\"{}\"", label(&one.id)), one));
     page.family(
         "hafen_resource_running",
-        "On how many hosts a resource is active.",
-        resources().map(|(name, one)| (name, one.hosts.len() as f64)),
+        "On how many hosts a resource is known to be active.",
+        resources()
+            .map(|(name, one)| (name, if one.state == UNKNOWN { 0.0 } else { one.hosts.len() as f64 })),
     );
     page.family(
         "hafen_resource_info",
@@ -122,9 +123,23 @@ fn text(status: Option<&StatusReport>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use hafen_protocol::client::HostReport;
+    use hafen_protocol::client::{HostReport, ResourceReport};
 
     use super::*;
+
+    #[test]
+    fn a_resource_on_a_lost_host_does_not_count_as_running() {
+        let resources = ["running", UNKNOWN].map(|state| ResourceReport {
+            id: state.into(),
+            state: state.into(),
+            hosts: vec!["host1".into()],
+            ..ResourceReport::default()
+        });
+        let text = text(Some(&StatusReport { resources: resources.into(), ..StatusReport::default() }));
+        for line in ["running{resource=\"running\"} 1\n", "running{resource=\"unknown\"} 0\n"] {
+            assert!(text.contains(line), "{text}");
+        }
+    }
 
     #[test]
     fn figures_are_there_without_a_daemon_and_names_stay_text() {

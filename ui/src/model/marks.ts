@@ -33,7 +33,8 @@ const DOING: Record<string, string> = {
 /** How a machine is. `lost`: the hosts that are gone. `isAtWork`: the cluster has not finished its plan. */
 export function machineState(machine: Machine, lost: ReadonlySet<string>, isAtWork = false): Shown {
   const { condition, state, hosts, next_host: next } = machine;
-  if (next) return { mark: 'wait', word: `down, will start on ${next}` };
+  // On a lost host it is not down before that host is proven off.
+  if (next) return { mark: 'wait', word: `${hosts.length ? 'may still run' : 'down'}, will start on ${next}` };
   if (state === 'unknown') return { mark: 'unknown', word: 'not known' };
   if (condition === 'busy') return { mark: 'work', word: DOING[state] ?? state };
   if (condition === 'idle') return { mark: 'off', word: 'stopped' };

@@ -10,7 +10,7 @@
   import { machineState, markOf, type Mark as Kind } from '../model/marks';
   import { isBound } from '../model/menu';
   import { cloneOf, configured, deciding, namesInEvents } from '../model/resources';
-  import { toConsole, toEdit, toGuest, toMove, toResource } from '../model/route';
+  import { toConsole, toEdit, toFence, toGuest, toMove, toResource } from '../model/route';
   import type { Explained, Standing, View, Would } from '../model/types';
   import Icon from '../parts/Icon.svelte';
   import Mark from '../parts/Mark.svelte';
@@ -29,6 +29,7 @@
       : { mark: resource ? markOf(resource.condition) : ('unknown' as Kind), word: resource?.state ?? '' },
   );
   const places = $derived((machine ?? resource)?.hosts ?? []);
+  const unclean = $derived(Object.keys(view.hosts).filter((host) => view.hosts[host]?.state === 'unclean'));
   /** What is in a group moves with it, and a clone runs in several places. */
   const canMove = $derived(!isBound(view, name));
   const isUnknown = $derived(machine?.state === 'unknown');
@@ -112,7 +113,10 @@
     {#if isDown}<Mark mark={shown.mark} label={shown.word} />{/if}{head}
   </h1>
   <p>
-    {#if machine?.next_host}It may still run on its lost host. It starts on {machine.next_host} once that host is proven off.
+    {#if machine?.next_host}
+      {#if places.length}It may still run on {places.join(', ')}.{/if}
+      It starts on {machine.next_host} once Hafen knows that
+      {#each unclean as host, at (host)}{at ? ' and ' : ''}<a href={toFence(host)}>{host} is off</a>{/each}.
     {:else if machine?.reason}{cluster.told(machine.reason)}
     {:else if machine?.since_ms}up for {age(machine.since_ms, cluster.now)}{/if}
   </p>
