@@ -325,7 +325,7 @@ pub(crate) fn now() -> u64 {
 pub fn valid_cib(path: &Path, text: &str) -> Result<Cib, Failure> {
     let no_cib = |why: String| Failure::NoCib { path: path.to_owned(), why };
     if text.trim().is_empty() {
-        return Err(no_cib("the file is empty. `cibadmin --empty` prints a CIB to begin with".to_owned()));
+        return Err(no_cib("the file is empty. `hafen cibadmin --empty` prints a new CIB".to_owned()));
     }
     let cib = Cib::parse(text).map_err(|error| no_cib(error.to_string()))?;
     fault(&cib).map_or(Ok(cib), |why| Err(no_cib(why)))
