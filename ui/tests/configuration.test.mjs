@@ -257,6 +257,8 @@ test('a fencing is in the checks, and in the history with its plan and a what-if
   // Without stickiness, it could begin to move away before the host dies.
   hafen('crm', 'resource', 'meta', 'volume', 'set', 'resource-stickiness', 'INFINITY');
   hafen('crm', 'configure', 'delete', 'there');
+  // A plan for that change could otherwise be the one that fences.
+  hafen('crm_resource', '--wait');
   assert.equal(where('volume'), 'host3');
   hafen('lab', 'kill', 'host3');
   await page.goto(`${url}/history`);
