@@ -124,7 +124,11 @@ impl Node {
                 || self.fencing_held_back(*host, "off").is_some()
                 || self.choose_fencing(&self.replica.uname(*host), "off").is_err()
         };
-        if self.membership.synchronised.iter().any(fails) {
+        // The scheduler also fences hosts that have no daemon yet, or none any more.
+        let is_online = |record: &HostRecord| {
+            matches!(record.state, HostState::Member | HostState::Joining | HostState::DaemonLost)
+        };
+        if self.replica.hosts.iter().any(|(host, record)| is_online(record) && fails(host)) {
             let root = cib.root().node();
             cib.document_mut().set_attribute(root, "no-quorum-panic", "false");
         }

@@ -337,8 +337,7 @@ impl Node {
         self.requests_synchronised();
     }
 
-    /// How many configured hosts have greeted. One that only joins has nothing that the others know, and stands for none of
-    /// them; one that hangs has told nothing.
+    /// How many configured hosts have sent their hello. A host that is still joining has no vote on the stored state.
     fn configured_here(&self) -> usize {
         self.membership.present().iter().filter(|host| self.replica.configured.contains_key(host)).count()
     }

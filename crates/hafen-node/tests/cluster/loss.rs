@@ -446,3 +446,16 @@ fn what_a_hanging_daemon_alone_knows_starts_nowhere_else() {
     let fenced = |event: &Event| event.kind == "fence-result" && event.subject == name;
     assert!(world.events.iter().any(fenced) && world.active(host).is_empty(), "{}", world.story());
 }
+
+/// A host is fenced by its own plan only after all others.
+#[test]
+fn a_partition_that_cannot_fence_its_host_without_a_daemon_stops_its_resources() {
+    let cib = with_options(&option("no-quorum-policy", "suicide")).replace("host1 host2 host3", "host1");
+    let there = r#"<constraints><rsc_location id="there" rsc="vm1" node="host1" score="100"/></constraints>"#;
+    let mut world = World::new(5, &cib.replace("<constraints/>", there));
+    world.until("vm1 runs", |world| settled(world, 1) && world.runs(1, "vm1"));
+    world.kill_daemon(HostId(5));
+    (2..=4).for_each(|host| world.power_off(HostId(host)));
+    world.pass(18_000);
+    assert!(!world.runs(1, "vm1"), "{}", world.story());
+}
