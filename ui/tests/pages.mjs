@@ -56,7 +56,7 @@ export async function loseHost(where) {
     .first()
     .getAttribute('data-host');
   // No host is fenced in maintenance mode, so the switch is broken before the cluster tries it.
-  const maintenance = (value) => hafen('crm', 'configure', 'property', `maintenance-mode=${value}`);
+  const maintenance = (value) => hafen('crm', '-F', 'configure', 'property', `maintenance-mode=${value}`);
   maintenance(true);
   hafen('lab', 'kill', host);
   hafen('lab', 'power', host, '--fail');
