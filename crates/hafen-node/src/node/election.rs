@@ -131,7 +131,10 @@ impl Node {
     pub(super) fn take_last_seen(&mut self, in_order: InOrder) {
         for (host, record) in std::mem::take(&mut self.membership.last_seen) {
             let silent = self.membership.silent.contains(&host);
-            self.replica.change(in_order).take_last_seen(host, record, silent);
+            // A release without the ledger takes the record, and all members must come to the same state.
+            if silent || !self.all_have_ledger() || !self.replica.is_boot_fenced(host, &record) {
+                self.replica.change(in_order).take_last_seen(host, record, silent);
+            }
         }
     }
 

@@ -93,6 +93,24 @@ impl Replica {
         }
     }
 
+    /// Whether a host is off, and a device has cut the power in the very boot in which another member saw it last.
+    /// A device that only withdraws access ends no boot, and a minority that acts could have given the access back.
+    pub fn is_boot_fenced(&self, host: HostId, seen: &HostRecord) -> bool {
+        let ended_it = |FenceEntry { start, result }: &FenceEntry| {
+            start.target == host
+                && start.target_boot == seen.boot_id
+                && start.action != "on"
+                && !by_watchdog(start)
+                && result.outcome.as_ref().is_ok_and(|proof| *proof > ProofLevel::Human)
+        };
+        self.hosts.get(&host).is_some_and(|record| matches!(record.state, HostState::Down { proof: Some(_) }))
+            && !seen.boot_id.is_empty()
+            && seen.booted_as == seen.incarnation
+            && !self.properties().ignores_quorum()
+            && !self.cib().fencing_devices().any(|device| device.provides_unfencing())
+            && self.fence_history.iter().any(ended_it)
+    }
+
     /// What the member knows that was with a host last counts here too: it may run what was started there since the two
     /// parts were separated. `silent`: its daemon is in the view, and hangs.
     pub fn take_last_seen(&mut self, host: HostId, seen: HostRecord, silent: bool) {

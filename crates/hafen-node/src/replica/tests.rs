@@ -322,3 +322,29 @@ fn a_member_of_an_earlier_term_stays_a_witness_while_a_release_counts_it_as_one(
     assert_eq!(forgotten(true), [HostId(3)]);
     assert_eq!(forgotten(false), []);
 }
+
+/// Its daemon was restarted in another part before the device answered.
+#[test]
+fn a_device_ends_every_run_of_the_boot_that_it_fenced() {
+    let is_fenced = |agent: &str, seen_boot: &str, proof| {
+        let mut replica = migrating();
+        let levels = vec![vec![FenceDevice { agent: agent.into(), ..watchdog() }]];
+        let start = FenceStart { levels, target_boot: "boot".into(), ..fencing_of_host2(Some(1)) };
+        let (id, outcome) = (start.id.clone(), Ok(proof));
+        let result = FenceResult { id, outcome, device: None, tried: Vec::new(), took_ms: 0, wall_ms: 0 };
+        replica.fence_history.push(FenceEntry { start, result });
+        replica.mark_down(HostId(2), Some(proof));
+        let (run, state) = (Some(Incarnation(2)), HostState::Unclean { cause: String::new() });
+        let seen = HostRecord {
+            incarnation: run,
+            booted_as: run,
+            boot_id: seen_boot.into(),
+            ..HostRecord::new("host2", state)
+        };
+        replica.is_boot_fenced(HostId(2), &seen)
+    };
+    assert!(is_fenced("fence_ipmilan", "boot", ProofLevel::OffVerified));
+    assert!(!is_fenced("fence_ipmilan", "next boot", ProofLevel::OffVerified));
+    assert!(!is_fenced("fence_ipmilan", "boot", ProofLevel::Human));
+    assert!(!is_fenced(crate::fence_devices::WATCHDOG_AGENT, "boot", ProofLevel::OffVerified));
+}
