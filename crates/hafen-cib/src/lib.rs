@@ -15,6 +15,7 @@ pub mod metadata;
 pub mod old_names;
 pub mod options;
 pub mod patchset;
+pub mod pattern;
 pub mod schema;
 pub mod text;
 pub mod upgrade;

@@ -44,6 +44,7 @@ impl Score {
             "-INFINITY" => return Some(Score::MINUS_INFINITY),
             _ => {}
         }
+        let text = text.trim_start();
         let (digits, _) = split_number(text.strip_prefix(['+', '-']).unwrap_or(text));
         if digits.is_empty() {
             return None;

@@ -200,7 +200,11 @@ impl Capacity {
         let mut cib = self.without(lost);
         let is_fine = |cib: &Cib| Planned::of(cib, self.now, false).shortfall(lost).is_none();
         let mut advice = Vec::new();
-        if Planned::of(&cib, self.now, false).cluster.properties.placement == Placement::Default {
+        let ignores_sizes = |planned: Planned<'_>| {
+            planned.cluster.properties.placement == Placement::Default
+                && planned.shortfall(lost).is_some_and(|found| !found.overloaded.is_empty())
+        };
+        if ignores_sizes(Planned::of(&cib, self.now, false)) {
             cib.set_property("placement-strategy", "balanced");
             let set = "`hafen crm configure property placement-strategy=balanced`";
             advice.push(format!("The cluster ignores sizes when it places VMs. Change that with {set}"));

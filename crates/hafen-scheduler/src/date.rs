@@ -226,37 +226,6 @@ impl Span {
     }
 }
 
-/// Reads an ISO 8601 duration, taking a month as 30 and a year as 365 days.
-#[must_use]
-pub fn parse_duration_seconds(text: &str) -> Option<u64> {
-    let rest = text.trim_end().strip_prefix('P')?;
-    let (mut seconds, mut in_time, mut digits) = (0_i64, false, String::new());
-    for letter in rest.chars() {
-        if letter.is_ascii_digit() {
-            digits.push(letter);
-            continue;
-        }
-        if letter == 'T' && digits.is_empty() {
-            in_time = true;
-            continue;
-        }
-        let count: i64 = digits.parse().ok()?;
-        digits.clear();
-        let unit = match (letter, in_time) {
-            ('Y', false) => 365 * 86_400,
-            ('M', false) => 30 * 86_400,
-            ('W', false) => 7 * 86_400,
-            ('D', false) => 86_400,
-            ('H', _) => 3600,
-            ('M', true) => 60,
-            ('S', _) => 1,
-            _ => return None,
-        };
-        seconds = seconds.saturating_add(count.saturating_mul(unit));
-    }
-    if digits.is_empty() { u64::try_from(seconds).ok() } else { None }
-}
-
 /// A span of time as people say it: 1h30m.
 #[must_use]
 pub fn readable(milliseconds: u64) -> String {

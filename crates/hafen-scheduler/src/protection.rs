@@ -469,7 +469,9 @@ fn trouble(id: &str, health: &Health) -> (String, String) {
 
 impl Cluster<'_> {
     pub(crate) fn shuts_down(&self) -> bool {
-        self.nodes.iter().any(|node| node.online && node.attributes.contains_key(SHUTDOWN_ALL))
+        self.nodes
+            .iter()
+            .any(|node| node.online && !node.remote && node.attributes.contains_key(SHUTDOWN_ALL))
     }
 
     fn member_hosts(&self) -> Vec<NodeIndex> {

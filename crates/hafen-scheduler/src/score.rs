@@ -1,5 +1,7 @@
 //! Scores: integers that saturate at Pacemaker's infinity.
 
+use hafen_cib::values::{Score, parse_boolean, parse_duration_ms};
+
 /// The score that nothing outweighs but its negative.
 pub const INFINITY: i32 = 1_000_000;
 
@@ -19,14 +21,10 @@ pub fn add(left: i32, right: i32) -> i32 {
 #[must_use]
 pub fn parse(text: &str) -> Option<i32> {
     match text {
-        "INFINITY" | "+INFINITY" => return Some(INFINITY),
-        "-INFINITY" => return Some(-INFINITY),
-        "red" => return Some(-INFINITY),
-        "yellow" | "green" => return Some(0),
-        _ => {}
+        "red" => Some(-INFINITY),
+        "yellow" | "green" => Some(0),
+        _ => Score::parse(text).map(Score::value),
     }
-    leading_integer(text)
-        .map(|number| i32::try_from(number.clamp(i64::from(-INFINITY), i64::from(INFINITY))).unwrap_or(0))
 }
 
 /// The integer that a text begins with, as C's `strtoll` reads it; saturates.
@@ -67,39 +65,16 @@ pub fn text(score: i32) -> String {
 /// Whether a text means yes, as the CIB spells booleans.
 #[must_use]
 pub fn is_true(text: &str) -> bool {
-    ["true", "on", "yes", "y", "1"].iter().any(|word| text.eq_ignore_ascii_case(word))
+    parse_boolean(text) == Some(true)
 }
 
-/// Reads a boolean; `None` when the text is none.
-#[must_use]
-pub fn parse_bool(text: &str) -> Option<bool> {
-    if is_true(text) {
-        return Some(true);
-    }
-    ["false", "off", "no", "n", "0"].iter().any(|word| text.eq_ignore_ascii_case(word)).then_some(false)
-}
-
-/// Reads an interval or timeout (`10`, `10s`, `500ms`, `2m`, `1h`, `PT5M`) as milliseconds.
+/// Reads an interval or timeout as milliseconds. `INFINITY` counts as that many seconds.
 #[must_use]
 pub fn parse_milliseconds(text: &str) -> Option<u64> {
-    let text = text.trim();
-    if text.starts_with('P') {
-        return crate::date::parse_duration_seconds(text).map(|seconds| seconds.saturating_mul(1000));
+    match text.trim() {
+        "INFINITY" | "+INFINITY" => Some(u64::from(INFINITY.unsigned_abs()) * 1000),
+        text => parse_duration_ms(text),
     }
-    if text == "INFINITY" || text == "+INFINITY" {
-        return Some(u64::from(INFINITY.unsigned_abs()).saturating_mul(1000));
-    }
-    let end = text.bytes().position(|byte| !byte.is_ascii_digit()).unwrap_or(text.len());
-    let number: u64 = if end == 0 { return None } else { text[..end].parse().unwrap_or(u64::MAX) };
-    let (multiplier, divisor) = match text[end..].trim().to_ascii_lowercase().as_str() {
-        "" | "s" | "sec" => (1000, 1),
-        "ms" | "msec" => (1, 1),
-        "us" | "usec" => (1, 1000),
-        "m" | "min" => (60_000, 1),
-        "h" | "hr" => (3_600_000, 1),
-        _ => return None,
-    };
-    Some(number.saturating_mul(multiplier) / divisor)
 }
 
 /// Milliseconds as seconds, rounded; what is not nothing is at least one.
@@ -137,6 +112,7 @@ mod tests {
         assert_eq!(parse_milliseconds("10"), Some(10_000));
         assert_eq!(parse_milliseconds("500ms"), Some(500));
         assert_eq!(parse_milliseconds("2min"), Some(120_000));
+        assert_eq!(parse_milliseconds("2.5m"), Some(120_000), "Pacemaker drops the fraction");
         assert_eq!(parse_milliseconds("PT5M"), Some(300_000));
         assert_eq!(parse_milliseconds("soon"), None);
     }

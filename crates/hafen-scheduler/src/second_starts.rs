@@ -7,7 +7,6 @@ use crate::date::Seconds;
 use crate::input::status::base_name;
 use crate::model::Variant;
 use crate::run::{Options, unpack};
-use crate::score;
 
 /// So many resources are named.
 const NAMED_MAXIMUM: usize = 10;
@@ -46,7 +45,8 @@ pub fn second_starts(cib: &Cib, status: Element<'_>, now: u64) -> Option<SecondS
     cluster.leave_remote_nodes_alone();
     let would_start = |name: &str| {
         cluster.resources.iter().any(|known| {
-            let flag = |name: &str| known.meta.get(name).and_then(|value| score::parse_bool(value));
+            let flag =
+                |name: &str| known.meta.get(name).and_then(|value| hafen_cib::values::parse_boolean(value));
             known.variant == Variant::Primitive
                 && base_name(&known.id) == name
                 && !known.left_alone

@@ -27,6 +27,7 @@ impl Findings {
         found
             .errors
             .extend(machines::new_duplicates(before, after).iter().map(|harm| format!("error: {harm}")));
+        found.errors.extend(constraints::errors(before, after));
         agents::check(before, after, &mut found);
         // Of its own what an agent says is clearer.
         let text = |finding: &checks::Finding| format!("{}; {}", finding.problem, finding.mend);

@@ -95,7 +95,7 @@ pub struct VirtualMachine {
 
 /// Whether a value means yes, in one of Pacemaker's spellings.
 fn is_true(text: &str) -> bool {
-    ["true", "on", "yes", "y", "1"].iter().any(|word| text.eq_ignore_ascii_case(word))
+    hafen_cib::values::parse_boolean(text) == Some(true)
 }
 
 /// All virtual machines, in the configuration's order; also those in groups and clones, and those made from templates.

@@ -70,9 +70,13 @@ fn is_resource(checker: &Checker<'_>, id: &str) -> bool {
         })
 }
 
-/// A pattern without special characters must be part of a resource's id to match anything.
+/// A pattern must be readable, and one without special characters must be part of a resource's id to match anything.
 fn pattern(checker: &mut Checker<'_>, element: Element<'_>, known: &[&str]) {
     let Some(pattern) = element.attribute("rsc-pattern") else { return };
+    if let Err(why) = crate::pattern::Pattern::parse(pattern) {
+        let problem = format!("{} has no effect, since its pattern cannot be read: {why}", named(element));
+        return checker.warning(element, problem, "change `rsc-pattern`".to_owned());
+    }
     let text = pattern.strip_prefix('!').unwrap_or(pattern);
     let plain = text.trim_start_matches('^').trim_end_matches('$');
     let special = plain.contains(|c: char| ".[]()*+?{}|^$\\".contains(c));

@@ -38,6 +38,10 @@ fn references_must_exist() {
         (r#"<rsc_location id="l" rsc="vm2" node="n" score="1"/>"#, ["`vm2`", "did you mean `vm1`"]),
         (r#"<rsc_location id="l" rsc-pattern="db" node="n" score="1"/>"#, ["`db`", "no resource"]),
         (
+            r#"<rsc_location id="l" rsc-pattern="*-vm" node="n" score="1"/>"#,
+            ["no effect", "nothing to repeat"],
+        ),
+        (
             r#"<rsc_colocation id="l" rsc="vm1" with-rsc="storage" score="1"/>"#,
             ["`with-rsc`", "create the resource"],
         ),

@@ -119,7 +119,7 @@ fn closing(bracket: char) -> &'static str {
 impl Reading {
     /// What the members that are being read say of themselves.
     fn attribute(&mut self, cursor: &mut Cursor<'_>, name: &str, value: &str) -> Parsed<()> {
-        let Some(value) = boolean(value) else {
+        let Some(value) = hafen_cib::values::parse_boolean(value) else {
             return cursor.fail(format!("`{value}` is neither true nor false"), &["true", "false"]);
         };
         match name {
@@ -199,14 +199,5 @@ impl Reading {
         }
         self.members.push(Member { id: id.to_string(), suffix: suffix.map(str::to_string) });
         Ok(())
-    }
-}
-
-/// A word that is true or false.
-pub(crate) fn boolean(text: &str) -> Option<bool> {
-    match text.to_ascii_lowercase().as_str() {
-        "true" | "yes" | "on" | "y" | "1" => Some(true),
-        "false" | "no" | "off" | "n" | "0" => Some(false),
-        _ => None,
     }
 }

@@ -5,6 +5,21 @@ use super::{Top, World};
 use crate::themes::Theme;
 use crate::tree::Tree;
 
+const PATTERNS: [&str; 12] = [
+    "rsc.*",
+    ".*",
+    "rsc[12]",
+    "^grp(.*)$",
+    "^(rsc|grp)[1-3]$",
+    "[[:digit:]]{2}",
+    "^[[:alpha:]]{3}[^1]",
+    "(sc|rp)+[24]?$",
+    "!^(rsc1|grp)",
+    r"^\w+[13]\b",
+    r"^rsc\d",
+    "(^rsc|1$)",
+];
+
 const SCORES: [&str; 16] = [
     "INFINITY",
     "INFINITY",
@@ -148,7 +163,7 @@ impl World {
         let id = self.anything();
         let promotable = self.is_promotable(&id);
         if self.dice.chance(60) {
-            let pattern = self.dice.pick(&["rsc.*", ".*", "rsc[12]", "^grp(.*)$"]);
+            let pattern = self.dice.pick(&PATTERNS);
             tree = tree.with("rsc-pattern", pattern);
         } else if self.dice.chance(60) {
             let mut set = Tree::new("resource_set").with("id", self.id("rset"));

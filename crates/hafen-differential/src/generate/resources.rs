@@ -383,7 +383,12 @@ impl World {
                 let mut op =
                     Tree::new("op").with("id", self.id("op")).with("name", task).with("interval", "0");
                 if self.dice.chance(600) {
-                    op = op.with("timeout", self.dice.pick(&["30s", "60s", "120"]));
+                    op = op.with(
+                        "timeout",
+                        self.dice.pick(&[
+                            "30s", "60s", "120", "2.5m", "1.9", "45 s", "+50", "1MIN", "90000ms", "PT1M30S",
+                        ]),
+                    );
                 }
                 if self.dice.chance(20) {
                     op = op.with("record-pending", false);

@@ -100,7 +100,10 @@ impl<'a> Cluster<'a> {
                 element: set,
                 members,
                 complete,
-                sequential: set.attribute("sequential").and_then(score::parse_bool).unwrap_or(true),
+                sequential: set
+                    .attribute("sequential")
+                    .and_then(hafen_cib::values::parse_boolean)
+                    .unwrap_or(true),
                 role: role_of(set.attribute("role")),
             });
         }
@@ -135,21 +138,11 @@ impl<'a> Cluster<'a> {
 
     /// Resources whose name matches a pattern, with the submatches.
     fn matching(&self, pattern: &str) -> Vec<(ResourceId, Vec<String>)> {
-        let (negated, pattern) = match pattern.strip_prefix('!') {
-            Some(rest) => (true, rest),
-            None => (false, pattern),
-        };
-        let Some(expression) = super::pattern::Pattern::parse(pattern) else { return Vec::new() };
-        let mut found = Vec::new();
-        for &resource in &self.top {
-            let matched = expression.find(&self.rsc(resource).id);
-            match (negated, matched) {
-                (false, Some(groups)) => found.push((resource, groups)),
-                (true, None) => found.push((resource, Vec::new())),
-                _ => {}
-            }
-        }
-        found
+        let Ok(pattern) = hafen_cib::pattern::Pattern::parse(pattern) else { return Vec::new() };
+        self.top
+            .iter()
+            .filter_map(|&resource| Some((resource, pattern.find(&self.rsc(resource).id)?)))
+            .collect()
     }
 
     fn add_location(
@@ -248,7 +241,7 @@ impl<'a> Cluster<'a> {
     fn unpack_colocation(&mut self, element: Element<'a>) {
         let id = element.attribute("id").unwrap_or("");
         let score = element.attribute("score").and_then(score::parse).unwrap_or(0);
-        let influence = element.attribute("influence").and_then(score::parse_bool);
+        let influence = element.attribute("influence").and_then(hafen_cib::values::parse_boolean);
         let link = Link { id, score, influence, node_attribute: None };
         if let (Some(dependent), Some(primary)) = (element.attribute("rsc"), element.attribute("with-rsc")) {
             let role = |name: &str| element.attribute(name).and_then(Role::parse);

@@ -68,7 +68,7 @@ impl<'a> Cluster<'a> {
     fn decode_meta(&self, resource: &mut Facts<'a>, meta: &Values) {
         let text = |name: &str| meta.get(name).map(String::as_str);
         let number = |name: &str| text(name).and_then(score::parse);
-        let flag = |name: &str| text(name).and_then(score::parse_bool);
+        let flag = |name: &str| text(name).and_then(hafen_cib::values::parse_boolean);
         resource.managed = flag("is-managed").unwrap_or(self.properties.managed_default);
         resource.maintenance = flag("maintenance").unwrap_or(false) || self.properties.maintenance;
         if resource.maintenance {

@@ -15,7 +15,6 @@ pub(crate) mod migration;
 mod nodes;
 pub(crate) mod nvpairs;
 mod operations;
-pub(crate) mod pattern;
 pub(crate) mod properties;
 pub(crate) mod record;
 mod remote;

@@ -140,7 +140,10 @@ impl<'a> Cluster<'a> {
             &mut self.input.0.next_change,
             &mut attributes,
         );
-        self.node_mut(index).attributes.extend(attributes);
+        // A remote node sets its own transient attributes, and must not pose as another node.
+        let others =
+            attributes.into_iter().filter(|(name, _)| !["#uname", "#id", "#kind"].contains(&name.as_str()));
+        self.node_mut(index).attributes.extend(others);
     }
 
     /// Whether a node is up, and can be trusted to be what it seems.
@@ -166,7 +169,7 @@ impl<'a> Cluster<'a> {
         let join = state.attribute("join").unwrap_or("");
         let expected = state.attribute("expected").unwrap_or("down");
         let terminated = self.node(index).attributes.get("terminate").is_some_and(|value| {
-            score::parse_bool(value)
+            hafen_cib::values::parse_boolean(value)
                 .unwrap_or_else(|| score::whole_integer(value).is_some_and(|time| time > 0))
         });
         if self.node(index).shutdown {
@@ -211,7 +214,7 @@ impl<'a> Cluster<'a> {
     /// histories only say yes or no.
     fn member_since(&self, state: Element<'a>) -> i64 {
         let Some(text) = state.attribute("in_ccm") else { return -1 };
-        match score::parse_bool(text) {
+        match hafen_cib::values::parse_boolean(text) {
             Some(true) => self.now,
             Some(false) => 0,
             None => score::whole_integer(text).filter(|time| *time >= 0).unwrap_or(-1),

@@ -211,7 +211,7 @@ impl<'a> Cluster<'a> {
                 .unwrap_or(default)
         };
         let flag = |name: &str, default: bool| {
-            meta.get(name).and_then(|text| score::parse_bool(text)).unwrap_or(default)
+            meta.get(name).and_then(|text| hafen_cib::values::parse_boolean(text)).unwrap_or(default)
         };
         let promotable = element.name() == "master" || flag("promotable", false);
         let unique_default = number(&["clone-node-max"], 1) > 1;
@@ -296,7 +296,10 @@ impl<'a> Cluster<'a> {
                     implied_timeout: None,
                     name: name.to_owned(),
                     interval_ms,
-                    enabled: element.attribute("enabled").and_then(score::parse_bool).unwrap_or(true),
+                    enabled: element
+                        .attribute("enabled")
+                        .and_then(hafen_cib::values::parse_boolean)
+                        .unwrap_or(true),
                     role,
                     ambiguous: false,
                 });

@@ -65,7 +65,7 @@ impl<'a> Cluster<'a> {
                 self.serialize(&side.iter().flatten().copied().collect::<Vec<_>>(), task);
             }
         }
-        let require_all = element.attribute("require-all").and_then(score::parse_bool);
+        let require_all = element.attribute("require-all").and_then(hafen_cib::values::parse_boolean);
         for &first in firsts.iter().flatten() {
             let minimum = if tagged { 0 } else { self.needed_instances(first, require_all) };
             for &then in thens.iter().flatten() {
@@ -207,15 +207,16 @@ impl<'a> Cluster<'a> {
         let flags = forward(kind, first_task, symmetry);
         // One of several is enough on the way up only: each of them has to wait until what needed one is down.
         let goes_up = matches!(first_task, Task::Start | Task::Promote);
-        let require_all = one.element.attribute("require-all").and_then(score::parse_bool);
+        let require_all = one.element.attribute("require-all").and_then(hafen_cib::values::parse_boolean);
         if goes_up && require_all == Some(false) {
             self.order_one_or_more(one, other, (first_task, then_task), flags);
             return;
         }
         // Of members one after the other only the outermost touches the other set; but only where that is said: members
         // are one after the other when nothing is said, too, and then each of them touches it.
-        let said =
-            |set: &Set<'a>| set.element.attribute("sequential").and_then(score::parse_bool) == Some(true);
+        let said = |set: &Set<'a>| {
+            set.element.attribute("sequential").and_then(hafen_cib::values::parse_boolean) == Some(true)
+        };
         let edge = |set: &Set<'a>, last: bool| -> Vec<ResourceId> {
             if !said(set) {
                 return set.members.clone();
@@ -264,7 +265,8 @@ fn kind_of(text: &str) -> Option<Kind> {
 }
 
 fn symmetry_of(element: Element<'_>, kind: Kind, parent_symmetrical: Option<&str>) -> Symmetry {
-    let symmetrical = element.attribute("symmetrical").or(parent_symmetrical).and_then(score::parse_bool);
+    let symmetrical =
+        element.attribute("symmetrical").or(parent_symmetrical).and_then(hafen_cib::values::parse_boolean);
     match (kind, symmetrical) {
         (Kind::Serialize, _) | (_, Some(false)) => Symmetry::Asymmetric,
         _ => Symmetry::Symmetric,

@@ -88,6 +88,8 @@ fn cpus_and_constraints_count() {
         matches!(&found[..], [only] if only.starts_with("without a, web would not run") && only.contains("off-b")),
         "{found:?}"
     );
+    let found = problems(&cluster("default", &ROOMY, &bans.concat()), 1);
+    assert!(found[0].contains("off-b") && !found[0].contains("placement-strategy"), "{found:?}");
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use hafen_cib::pattern::Pattern;
 use hafen_cib::views::{Constraint, Resource, ResourceSet};
 use hafen_cib::{Cib, Element};
 
@@ -14,6 +15,19 @@ type Tie<'a> = Vec<(&'a str, bool)>;
 pub(super) fn warnings(before: &Cib, after: &Cib) -> Vec<String> {
     let [known, mut all] = [before, after].map(|cib| [without_effect(cib), apart_from_drbd(cib)].concat());
     all.retain(|warning| !known.contains(warning));
+    all
+}
+
+/// The patterns that a change adds, and that cannot be read.
+pub(super) fn errors(before: &Cib, after: &Cib) -> Vec<String> {
+    let [known, mut all] = [before, after].map(|cib| {
+        let error = |one: Element<'_>| {
+            let why = Pattern::parse(one.attribute("rsc-pattern")?).err()?;
+            Some(format!("error: {}: its pattern cannot be read: {why}", one.id()?))
+        };
+        cib.constraints().into_iter().flat_map(Element::children).filter_map(error).collect::<Vec<_>>()
+    });
+    all.retain(|error| !known.contains(error));
     all
 }
 
@@ -135,6 +149,14 @@ mod tests {
         let statements = hafen_crm::parse(&format!("{SAN}{text}")).expect("a text");
         hafen_crm::apply(&mut cib, &statements, hafen_crm::Mode::Update).expect("it fits");
         cib
+    }
+
+    #[test]
+    fn only_a_new_pattern_that_cannot_be_read_is_an_error() {
+        let [good, bad] =
+            ["^(ip|lun)", "^(ip"].map(|pattern| san(&format!("location l '/{pattern}/' -inf: host1")));
+        assert_eq!(errors(&good, &bad), ["error: l: its pattern cannot be read: a `(` is not closed"]);
+        assert!(errors(&bad, &bad).is_empty() && errors(&bad, &good).is_empty());
     }
 
     #[test]

@@ -42,6 +42,15 @@ fn faults(cib: &Cib) -> Vec<String> {
             all.push(format!("{id}: `definition` cannot be read. `hafen vm edit {id}` changes it"));
         }
     }
+    for constraint in cib.constraints().into_iter().flat_map(Element::children) {
+        let same = |one, other| constraint.attribute(one) == constraint.attribute(other);
+        if let Some((id, name)) = constraint.id().zip(constraint.attribute("with-rsc"))
+            && same("rsc", "with-rsc")
+            && same("rsc-role", "with-rsc-role")
+        {
+            all.push(format!("{id}: it places {name} relative to itself. Name another resource"));
+        }
+    }
     let sets = cib
         .configuration()
         .into_iter()
@@ -114,6 +123,7 @@ mod tests {
             (vm.replace("primitive vm", "primitive www"), "before it gets another name"),
             (format!("{vm}\nprimitive daemon systemd:libvirtd"), "Leave it to systemd"),
             (format!("{vm}\nproperty shutdown-lock=true"), "shut down instead of migrated"),
+            (format!("{vm}\ncolocation apart -inf: vm vm"), "relative to itself"),
             (format!("{vm} utilization hv_memory=1G"), "must be a whole number"),
         ] {
             assert!(harm_of(&text).contains(said), "{text}: {}", harm_of(&text));
