@@ -38,6 +38,7 @@ pub fn collect(host: &Host, drill: bool, tell: &mut dyn FnMut(&str)) -> Situatio
         own: host.name.clone(),
         facts: facts::gather(host),
         peer_port: host.peer_port,
+        client_users: super::rights::client_users(&host.paths),
         now: clock::wall_seconds(),
         ..Situation::default()
     };

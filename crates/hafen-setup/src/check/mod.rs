@@ -8,7 +8,9 @@ mod fencing;
 mod hosts;
 mod links;
 mod machines;
+mod patterns;
 mod quorum;
+mod rights;
 
 use std::collections::BTreeMap;
 
@@ -179,6 +181,8 @@ pub struct Situation {
     pub daemon: Option<DaemonView>,
     /// The configuration with its status.
     pub cib: Option<Cib>,
+    /// The users that this host's `/etc/group` lists in `haclient`.
+    pub client_users: Vec<String>,
     /// What the hosts say about libvirt and Xen.
     pub machines: Survey,
     /// How the hosts differ from the site file; none where there is none.
@@ -289,6 +293,8 @@ fn site(situation: &Situation, lines: &mut Lines) {
 /// What should protect the cluster and does not.
 fn protected(situation: &Situation, lines: &mut Lines) {
     let Some(cib) = &situation.cib else { return };
+    patterns::judge(cib, lines);
+    rights::judge(cib, &situation.client_users, lines);
     let gaps = protection(cib, situation.now);
     let unwatched = unwatched(cib);
     if let Some(first) = unwatched.first() {

@@ -1,0 +1,61 @@
+//! Constraints whose patterns do not select what an administrator may expect.
+
+use hafen_cib::pattern::Pattern;
+use hafen_cib::{Cib, Element};
+
+use super::{Lines, Topic, names};
+
+pub(super) fn judge(cib: &Cib, lines: &mut Lines) {
+    for constraint in cib.constraints().into_iter().flat_map(Element::children) {
+        let Some((id, text)) = constraint.id().zip(constraint.attribute("rsc-pattern")) else { continue };
+        let edit = format!("`hafen crm configure edit {id}`");
+        match Pattern::parse(text) {
+            Err(why) => {
+                let what =
+                    format!("the constraint {id} has no effect, since its pattern cannot be read: {why}");
+                lines.warning(Topic::Protection, what, format!("Correct it with {edit}"));
+            }
+            Ok(pattern) if pattern.is_extended() => {
+                let all = cib.top_resources().map(|one| one.id().to_owned());
+                let selected: Vec<String> = all.filter(|one| pattern.find(one).is_some()).collect();
+                if !selected.is_empty() {
+                    let what = format!(
+                        "the constraint {id} applies to {}. The first releases of Hafen misread its pattern",
+                        names(&selected)
+                    );
+                    lines.advice(
+                        Topic::Protection,
+                        what,
+                        format!("If that is not meant, change it with {edit}"),
+                    );
+                }
+            }
+            Ok(_) => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::{Situation, judge};
+    use super::*;
+
+    #[test]
+    fn a_pattern_whose_meaning_has_changed_is_named() {
+        let ban = |id, pattern| {
+            format!(r#"<rsc_location id="{id}" rsc-pattern="{pattern}" node="a" score="-INFINITY"/>"#)
+        };
+        let bans = [ban("plain", "^web"), ban("group", "^(web|db)"), ban("broken", "(web")].concat();
+        let xml = format!(
+            r#"<cib><configuration><resources><primitive id="web" class="ocf" provider="pacemaker" type="Dummy"/></resources>
+            <constraints>{bans}</constraints></configuration></cib>"#
+        );
+        let lines = judge(&Situation { cib: Cib::parse(&xml).ok(), ..Situation::default() });
+        let found: Vec<_> =
+            lines.iter().filter_map(|line| line.what.strip_prefix("the constraint ")).collect();
+        assert!(
+            matches!(found[..], [other, one] if one.starts_with("group applies to web") && other.starts_with("broken has no")),
+            "{found:?}"
+        );
+    }
+}
