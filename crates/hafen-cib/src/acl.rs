@@ -4,7 +4,7 @@
 //! element, `deny` comes before `write`, and that before `read`. Below `write` a mark of `read` takes nothing away.
 //! Without any mark nothing is permitted.
 //!
-//! Two things are stricter than Pacemaker. A `deny` whose XPath is not understood denies all. And an element may be changed
+//! Three things are stricter than Pacemaker. A VM's definition needs the right to all resources. A `deny` whose XPath is not understood denies all. And an element may be changed
 //! only where it is writable before and after the change: else a right to change `nvpair[@name='maintenance-mode']` would
 //! be one to make `enable-acl` out of it.
 
@@ -16,7 +16,7 @@ use crate::Cib;
 use crate::xml::{Document, Element};
 use crate::xpath::XPath;
 
-pub use changes::{Denied, allowed};
+pub use changes::{DEFINITION, Denied, allowed};
 pub use view::{view, workable_view};
 
 /// Who asks: the name of a user of the system, and the names of its groups.
@@ -219,6 +219,13 @@ pub struct Rights {
 }
 
 impl Rights {
+    /// Whether every resource is writable. That amounts to root on the hosts.
+    #[must_use]
+    pub fn writes_resources(&self, cib: &Cib) -> bool {
+        let writes = |element| self.access(element) == Access::Writable;
+        cib.resources().is_some_and(|all| writes(all) && all.descendants().all(writes))
+    }
+
     fn right(&self, element: Element<'_>) -> Right {
         self.of.get(element.node().0 as usize).copied().unwrap_or_default()
     }

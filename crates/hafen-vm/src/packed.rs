@@ -7,7 +7,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use flate2::read::{GzDecoder, GzEncoder};
 
 /// The meta attribute that holds a VM's definition, as [`pack`] writes it.
-pub const DEFINITION: &str = "definition";
+pub const DEFINITION: &str = hafen_cib::acl::DEFINITION;
 /// Agents get it in one environment variable.
 pub const DEFINITION_BYTES_MAXIMUM: usize = 64 << 10;
 

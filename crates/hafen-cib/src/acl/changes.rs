@@ -4,7 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Permissions, Rights, User};
 use crate::Cib;
+use crate::views::Resource;
 use crate::xml::Element;
+
+/// The meta attribute with a VM's definition. It can name any disk or program of a host.
+pub const DEFINITION: &str = "definition";
+/// The same as agents get it. A parameter of this name would take its place.
+const DEFINITION_FOR_AGENTS: &str = "CRM_meta_definition";
 
 /// What a user may not do.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -12,7 +18,7 @@ use crate::xml::Element;
 pub struct Denied {
     /// Who.
     pub user: String,
-    /// `create`, `change`, `delete` or `reorder`.
+    /// Such as `create`, `change`, `delete` or `reorder`.
     pub act: &'static str,
     /// The element, as a path.
     pub place: String,
@@ -50,7 +56,47 @@ pub fn allowed(before: &Cib, after: &Cib, user: &User) -> Result<(), Denied> {
     if (bumped || old.admin_epoch != new.admin_epoch) && !check.before.right(before.root()).write {
         return Err(check.denied("change", before.root()));
     }
-    Ok(())
+    match new_definition(before, after) {
+        Some(element) if !check.before.writes_resources(before) => {
+            Err(check.denied("set a VM's definition in", element))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// The pairs that give a definition, also by reference, each with its value.
+fn definitions<'a>(cib: &'a Cib) -> Vec<(Element<'a>, Option<&'a str>)> {
+    let referred = |element: Element<'a>| element.attribute("id-ref").and_then(|id| cib.document().by_id(id));
+    let mut found = Vec::new();
+    for element in cib.configuration().into_iter().flat_map(Element::descendants) {
+        let in_set = referred(element).into_iter().flat_map(Element::children);
+        for pair in std::iter::once(element).chain(in_set).filter(|pair| pair.name() == "nvpair") {
+            let source = referred(pair).unwrap_or(pair);
+            let is_definition = |pair: Element<'_>| {
+                matches!(pair.attribute("name"), Some(DEFINITION | DEFINITION_FOR_AGENTS))
+            };
+            if is_definition(pair) || is_definition(source) {
+                found.push((element, source.attribute("value")));
+            }
+        }
+    }
+    found
+}
+
+/// An element by which a change gives a definition, or by which a resource inherits another one.
+fn new_definition<'a>(before: &Cib, after: &'a Cib) -> Option<Element<'a>> {
+    let given = definitions(after);
+    if given.is_empty() {
+        return None;
+    }
+    let known: BTreeSet<_> =
+        definitions(before).into_iter().map(|(one, value)| (one.place(), value)).collect();
+    let new = given.into_iter().find(|(one, value)| !known.contains(&(one.place(), *value)));
+    let inherits = |one: &Resource<'_>| {
+        let old = before.resource(one.id()).and_then(|old| old.meta(DEFINITION));
+        one.meta(DEFINITION).is_some_and(|new| Some(new) != old)
+    };
+    new.map(|(one, _)| one).or_else(|| after.primitives().find(inherits).map(Resource::element))
 }
 
 struct Check<'a> {

@@ -164,3 +164,30 @@ fn users_are_read_off_the_tables_of_the_system() {
     assert_eq!(User::numbered(12345, 107, passwd, group), unknown);
     assert_eq!(User::named("eve", passwd, group).groups, Vec::<String>::new());
 }
+
+#[test]
+fn a_definition_needs_the_right_to_all_resources() {
+    let body = |own: &str, note: &str| {
+        format!(
+            r#"<resources><primitive id="a" class="ocf" provider="hafen" type="libvirt">{own}
+            <meta_attributes id="a-n"><nvpair id="note" name="note" value="{note}"/></meta_attributes></primitive>
+            <primitive id="b" class="ocf" provider="hafen" type="libvirt">
+            <meta_attributes id="b-m"><nvpair id="b-d" name="definition" value="b"/></meta_attributes></primitive></resources>"#
+        )
+    };
+    let meta = |pair: &str| format!(r#"<meta_attributes id="a-m">{pair}</meta_attributes>"#);
+    let [of_a, of_all] = [r#"kind="write" reference="a""#, r#"kind="write" xpath="//resources""#];
+    let may = |right, old: &str, new: &str| allowed(&cib(&[right], old), &cib(&[right], new), &ann()).is_ok();
+    let by_note = meta(r#"<nvpair id-ref="note" name="definition"/>"#);
+    for own in [
+        meta(r#"<nvpair id="d" name="definition" value="x"/>"#),
+        meta(r#"<nvpair id-ref="b-d"/>"#),
+        by_note.clone(),
+        r#"<meta_attributes id-ref="b-m"/>"#.to_owned(),
+        r#"<instance_attributes id="a-i"><nvpair id="d" name="CRM_meta_definition" value="x"/></instance_attributes>"#.to_owned(),
+    ] {
+        let (without, with) = (body("", "1"), body(&own, "1"));
+        assert!(!may(of_a, &without, &with) && may(of_all, &without, &with), "{own}");
+        assert_eq!(may(of_a, &with, &body(&own, "2")), own != by_note, "{own}");
+    }
+}

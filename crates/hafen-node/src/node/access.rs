@@ -45,16 +45,17 @@ impl Node {
                 judge.need(granted, &format!("use the consoles of {resource}"))
             }
             Request::Hypervisor { .. } => {
-                let granted = live
-                    .resources()
-                    .is_some_and(|all| judge.writes(all) && all.descendants().all(|one| judge.writes(one)));
-                judge.need(granted, "manage the hosts' guests and disks")
+                judge.need(judge.rights.writes_resources(&live), "manage the hosts' guests and disks")
             }
             Request::SetAttribute { name, .. } if name == hafen_scheduler::SHUTDOWN_ALL => judge.host(None),
-            Request::SetAttribute { host, name, value, mode, .. } => {
-                let host = host.as_ref().unwrap_or(&self.identity.uname);
+            Request::SetAttribute { host, name, value, dampen_ms, mode } => {
                 let value = value.as_deref().filter(|_| *mode != AttributeMode::Dampening);
-                judge.attribute(host, name, value)
+                judge.attribute(host.as_ref().unwrap_or(&self.identity.uname), name, value)?;
+                // A delay holds for the attribute of all nodes.
+                let delayed = live.node_states().filter(|_| dampen_ms.is_some());
+                delayed
+                    .filter_map(|state| state.attribute("uname"))
+                    .try_for_each(|node| judge.attribute(node, name, value))
             }
             Request::TransitionInput { .. } | Request::Events { .. } | Request::Changes => judge.everything(),
             Request::As { .. } => Err(refusal(user, "take the rights of another user")),
@@ -215,11 +216,21 @@ impl<'a> Judge<'a> {
         self.need(granted, &format!("{what} {resource}"))
     }
 
+    /// A request that seems to change nothing needs the right too: it replaces a value that is still waiting.
     fn attribute(&self, host: &str, name: &str, value: Option<&str>) -> Result<(), Failure> {
         let Some(state) = self.state_of(host) else { return self.host(Some(host)) };
-        let mut after = self.live.clone();
-        status_xml::set_attribute(after.document_mut(), state.node(), name, value);
-        acl::allowed(self.live, &after, self.user).map_err(|denied| refused(&denied))
+        let with = |value| {
+            let mut cib = self.live.clone();
+            status_xml::set_attribute(cib.document_mut(), state.node(), name, value);
+            cib
+        };
+        let after = with(value);
+        let verdict = match (after == *self.live, value) {
+            (false, _) => acl::allowed(self.live, &after, self.user),
+            (true, Some(_)) => acl::allowed(&with(None), &after, self.user),
+            (true, None) => acl::allowed(self.live, &with(Some("")), self.user),
+        };
+        verdict.map_err(|denied| refused(&denied))
     }
 
     /// Whether the user sees a transient attribute. One whose value does not count yet is no part of the CIB.

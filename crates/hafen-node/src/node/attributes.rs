@@ -12,6 +12,14 @@ use super::replicated::InOrder;
 /// A transient attribute has at most this many bytes in its name and value together.
 const ATTRIBUTE_BYTES_MAXIMUM: usize = 64 << 10;
 
+const NAME_BYTES_MAXIMUM: usize = 1 << 10;
+/// Limit of all attributes and delays of a host. They are part of its greeting, with those of the remote nodes that it is connected to.
+const HOST_BYTES_MAXIMUM: usize = 2 << 20;
+const REMOTE_BYTES_MAXIMUM: usize = 256 << 10;
+/// What an entry counts for beside its name and value.
+const ENTRY_BYTES: usize = 64;
+const DELAY_MS_MAXIMUM: u64 = 24 * 3_600_000;
+
 /// However often it changes, a value waits no longer than so many times its time.
 const DAMPING_ROUNDS_MAXIMUM: u64 = 5;
 
@@ -76,13 +84,11 @@ impl Node {
         dampen_ms: Option<u64>,
         mode: AttributeMode,
     ) -> Option<AttributeUpdate> {
-        let bytes = name.len() + value.as_ref().map_or(0, String::len);
-        if name.is_empty() || bytes > ATTRIBUTE_BYTES_MAXIMUM {
-            let text = format!("an attribute's name and value have 1 to {ATTRIBUTE_BYTES_MAXIMUM} bytes");
-            self.refuse(request, "invalid", text, "shorten it, or name it");
+        if let Err((text, fix)) = self.check_limits(host, &name, value.as_deref(), dampen_ms) {
+            self.refuse(request, "invalid", text, fix);
             return None;
         }
-        let known = self.dampening(&name);
+        let known = self.dampening(host, &name, None);
         let value = match (mode, value) {
             (AttributeMode::Dampening, _) => ValueUpdate::Keep,
             (_, Some(value)) => ValueUpdate::Set(value),
@@ -92,9 +98,62 @@ impl Node {
         Some(AttributeUpdate { host, name, value, dampen_ms: dampen_ms.filter(|_| is_new) })
     }
 
-    /// How long values of an attribute wait, as some host here was told.
-    fn dampening(&self, name: &str) -> Option<u64> {
-        self.replica.places().filter_map(|place| place.status.dampening.get(name)).copied().max()
+    /// The error has what is wrong, and what to do.
+    fn check_limits(
+        &self,
+        node: HostId,
+        name: &str,
+        value: Option<&str>,
+        dampen_ms: Option<u64>,
+    ) -> Result<(), (String, &'static str)> {
+        let bytes = name.len() + value.map_or(0, str::len);
+        if name.is_empty() || bytes > ATTRIBUTE_BYTES_MAXIMUM {
+            let text = format!("an attribute's name and value have 1 to {ATTRIBUTE_BYTES_MAXIMUM} bytes");
+            return Err((text, "shorten it, or name it"));
+        }
+        let is_deletion = value.is_none() && dampen_ms.is_none();
+        let Some(place) = self.replica.place(node) else { return Ok(()) };
+        let HostStatus { attributes, damped, dampening, .. } = place.status;
+        if is_deletion && (attributes.contains_key(name) || damped.contains_key(name)) {
+            return Ok(());
+        }
+        if name.len() > NAME_BYTES_MAXIMUM || name.contains(char::is_control) {
+            let text = format!(
+                "an attribute's name has at most {NAME_BYTES_MAXIMUM} bytes, and no control characters"
+            );
+            return Err((text, "choose another name"));
+        }
+        if dampen_ms.is_some_and(|ms| ms > DELAY_MS_MAXIMUM) {
+            return Err(("an attribute is delayed by 24 hours at most".to_owned(), "choose a shorter delay"));
+        }
+        let waiting = damped.iter().map(|(name, one)| (name, one.value.as_ref().map_or(0, String::len)));
+        let values = attributes.iter().map(|(name, value)| (name, value.len())).chain(waiting);
+        let others = values.chain(dampening.keys().map(|name| (name, 0))).filter(|(other, _)| *other != name);
+        let total: usize = others.map(|(name, bytes)| name.len() + bytes + ENTRY_BYTES).sum();
+        let limit = if place.id == place.host { HOST_BYTES_MAXIMUM } else { REMOTE_BYTES_MAXIMUM };
+        if !is_deletion && total + bytes > limit {
+            let text = format!("the attributes of {} would take more than {} KiB", place.name, limit >> 10);
+            return Err((text, "delete some with `hafen attrd_updater --delete`"));
+        }
+        Ok(())
+    }
+
+    /// How long a node's values of an attribute wait. `given` is the delay that comes with an update. The hosts share theirs.
+    /// That of a remote node counts only for itself, and only while no host has one.
+    fn dampening(&self, node: HostId, name: &str, given: Option<u64>) -> Option<u64> {
+        let longest = |counts: &dyn Fn(HostId, HostId) -> bool| {
+            let places = self.replica.places().filter(|place| counts(place.id, place.host));
+            places.filter_map(|place| place.status.dampening.get(name)).copied().max()
+        };
+        // A release without the ledger shares all, and all members must come to the same state.
+        if !self.all_have_ledger() {
+            return given.or_else(|| longest(&|_, _| true));
+        }
+        let of_hosts = longest(&|id, host| id == host);
+        match self.replica.hosts.contains_key(&node) {
+            true => given.or(of_hosts),
+            false => of_hosts.or(given).or_else(|| longest(&|id, _| id == node)),
+        }
     }
 
     /// A new value is known to all: it counts now, or waits.
@@ -105,7 +164,7 @@ impl Node {
         position: u64,
     ) {
         let AttributeUpdate { host, name, value, dampen_ms } = update;
-        let known = self.dampening(&name);
+        let wait_ms = self.dampening(host, &name, dampen_ms).unwrap_or(0);
         let Some(record) = self.replica.change(in_order).place_mut(host) else { return };
         if let Some(dampen_ms) = dampen_ms {
             record.status.dampening.insert(name.clone(), dampen_ms);
@@ -113,7 +172,6 @@ impl Node {
         if record.host == self.identity.host {
             self.local.mark_dirty();
         }
-        let wait_ms = dampen_ms.or(known).unwrap_or(0);
         if value != ValueUpdate::Keep {
             let current = latest(record.status, &name);
             let value = match value {

@@ -129,6 +129,10 @@ impl Node {
     /// Adds to an order what the scheduler does not know.
     pub(super) fn complete_for_machine(&self, order: &mut Execute, plan: &Plan) {
         let is_own = is_kept_by(order.provider.as_deref(), &order.agent);
+        if is_own {
+            // An option of the operation must not stand in for the VM's own.
+            order.meta.remove(DEFINITION);
+        }
         let more = match (order.task.as_str(), self.drain_left_ms(order.host)) {
             // As a parameter, each change of it would restart the machine.
             ("start", _) if is_own => {

@@ -157,3 +157,19 @@ fn who_changed_it_last_is_the_nodes_to_say() {
     assert_eq!(ask(&mut world, &user("root", "x"), change), Reply::Done { note: None });
     assert_eq!(signed(&world), ["then", "host2", "a tool", "ann"]);
 }
+
+#[test]
+fn a_request_that_changes_no_value_needs_the_right_to_the_attribute() {
+    let mut world = cluster();
+    let delay = |name: &str| {
+        let (name, mode) = (name.to_string(), AttributeMode::Dampening);
+        Request::SetAttribute { host: None, name, value: None, dampen_ms: Some(600_000), mode }
+    };
+    let (name, mode) = ("terminate".to_string(), AttributeMode::Value);
+    let deletion = Request::SetAttribute { host: None, name, value: None, dampen_ms: None, mode };
+    for name in ["ann", "bob"] {
+        refused(&mut world, &user(name, "x"), delay("terminate"));
+        refused(&mut world, &user(name, "x"), deletion.clone());
+    }
+    assert_eq!(ask(&mut world, &user("ann", "x"), delay("ok")), Reply::Done { note: None });
+}

@@ -164,3 +164,21 @@ fn a_failure_that_a_new_definition_makes_void_is_forgotten_once() {
     world.pass(120_000);
     assert!(!world.events.iter().any(|event| event.kind == "plan"), "{}", world.story());
 }
+
+#[test]
+fn the_attributes_of_a_host_are_limited() {
+    let mut world = cluster();
+    let mut is_taken = |body| {
+        let request = world.ask(1, body);
+        world.until("an answer", |world| world.replies.contains_key(&request));
+        !matches!(world.replies[&request], Reply::Failed(_))
+    };
+    for (name, delay_ms) in [(&*"n".repeat(2_000), None), ("a\nb", None), ("slow", Some(u64::MAX))] {
+        assert!(!is_taken(set(name, Some("1"), delay_ms)), "{name}");
+    }
+    let large = "v".repeat(60_000);
+    let taken = (0..50).take_while(|number| is_taken(set(&format!("a{number}"), Some(&large), None))).count();
+    assert_eq!(taken, 34);
+    assert!(is_taken(set("a0", Some(&large), None)), "it replaces a value");
+    assert!(is_taken(set("a0", None, None)) && is_taken(set("new", Some(&large), None)));
+}
