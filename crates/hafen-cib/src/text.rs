@@ -36,7 +36,15 @@ pub enum TextError {
 /// # Errors
 /// The compression or the encoding is unknown, or the content does not fit it.
 pub fn plain(content: Vec<u8>) -> Result<Vec<u8>, TextError> {
-    let content = unpacked(content)?;
+    plain_within(content, Limits::DEFAULT.size_bytes)
+}
+
+/// As [`plain`], and unpacks no more than `limit` bytes.
+///
+/// # Errors
+/// As [`plain`].
+pub fn plain_within(content: Vec<u8>, limit: usize) -> Result<Vec<u8>, TextError> {
+    let content = unpacked(content, limit)?;
     let Some(encoding) = encoding(&content)? else { return Ok(content) };
     match encoding.decode_with_bom_removal(&content) {
         (_, true) => Err(TextError::Mismatch(encoding.name())),
@@ -99,10 +107,10 @@ impl Packing {
     }
 }
 
-fn unpacked(content: Vec<u8>) -> Result<Vec<u8>, TextError> {
+fn unpacked(content: Vec<u8>, limit: usize) -> Result<Vec<u8>, TextError> {
     match Packing::of(&*content) {
-        Ok(Packing::Bzip2) => return all_of(bzip2::read::MultiBzDecoder::new(&*content)),
-        Ok(Packing::Gzip) => return all_of(flate2::read::MultiGzDecoder::new(&*content)),
+        Ok(Packing::Bzip2) => return all_of(bzip2::read::MultiBzDecoder::new(&*content), limit),
+        Ok(Packing::Gzip) => return all_of(flate2::read::MultiGzDecoder::new(&*content), limit),
         _ => {}
     }
     match content.as_slice() {
@@ -113,9 +121,7 @@ fn unpacked(content: Vec<u8>) -> Result<Vec<u8>, TextError> {
     }
 }
 
-/// Reads as much as a parser would take.
-fn all_of(source: impl Read) -> Result<Vec<u8>, TextError> {
-    let limit = Limits::DEFAULT.size_bytes;
+fn all_of(source: impl Read, limit: usize) -> Result<Vec<u8>, TextError> {
     let mut text = Vec::new();
     let read = source.take(limit as u64 + 1).read_to_end(&mut text);
     read.map_err(|error| TextError::Damaged(error.to_string()))?;

@@ -132,9 +132,11 @@ impl Guest {
         if source.take(limit as u64).read_to_end(&mut bytes).map_err(|error| error.to_string())? == limit {
             return Err(too_large());
         }
-        Self::parse(&String::from_utf8_lossy(
-            &hafen_cib::text::plain(bytes).map_err(|error| error.to_string())?,
-        ))
+        match hafen_cib::text::plain_within(bytes, limit) {
+            Ok(text) => Self::parse(&String::from_utf8_lossy(&text)),
+            Err(hafen_cib::text::TextError::Large(_)) => Err(too_large()),
+            Err(error) => Err(error.to_string()),
+        }
     }
 
     /// Reads libvirt's XML or xl's configuration.

@@ -30,7 +30,10 @@ impl Site {
         if bytes.len() > BYTES_MAXIMUM {
             return Err(too_long());
         }
-        let bytes = hafen_cib::text::plain(bytes).map_err(|error| unreadable(error.to_string()))?;
+        let bytes = hafen_cib::text::plain_within(bytes, BYTES_MAXIMUM).map_err(|error| match error {
+            hafen_cib::text::TextError::Large(_) => too_long(),
+            error => unreadable(error.to_string()),
+        })?;
         if bytes.len() > BYTES_MAXIMUM {
             return Err(too_long());
         }

@@ -247,3 +247,11 @@ fn only_qcow_images_have_a_header() {
         [true, true, false]
     );
 }
+
+#[test]
+fn a_packed_file_is_not_unpacked_past_the_limit() {
+    let mut packed = hafen_cib::text::Packing::Gzip.pack(" ".repeat(1 << 20)).unwrap();
+    // Reading to its end would find it damaged.
+    packed.truncate(packed.len() - 4);
+    assert!(Guest::read(&packed[..]).unwrap_err().contains("larger than 64 KiB"));
+}

@@ -24,11 +24,11 @@ const COPY_BYTES: usize = 1 << 20;
 pub(crate) struct Scratch(pub(crate) PathBuf);
 
 impl Scratch {
-    /// A text for a tool that reads only files.
+    /// A text for a tool that reads only files. It may hold a password.
     pub(crate) fn with(text: &str) -> Result<Self, String> {
         let scratch = Self(Path::new(SCRATCH_DIR).join(std::process::id().to_string()));
         hafen_sys::closed_folder(Path::new(SCRATCH_DIR))
-            .and_then(|()| fs::write(&scratch.0, text))
+            .and_then(|()| hafen_sys::write_private(&scratch.0, text.as_bytes()))
             .map_err(|error| format!("cannot write to {SCRATCH_DIR}: {error}"))?;
         Ok(scratch)
     }
