@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use hafen_cib::{Cib, Element, PatchError, Patchset, catalogue};
+use hafen_cib::{Cib, Element, PatchError, Patchset, catalogue, options};
 use hafen_client::{Client, ClientError, SOCKET_PATH, SOCKET_VARIABLE};
 use hafen_protocol::HostId;
 use hafen_protocol::client::{Edit, Failure, Reply, Request};
@@ -58,10 +58,20 @@ fn permitted(
         configuration().and_then(|cib| Some((bundles::primitive_on(&cib, node)?, cib))).ok_or(Refusal::Denied)
     };
     let is_permitted = match &mut request {
-        Request::SetAttribute { host, name, .. } => {
-            host.get_or_insert_with(|| node.to_owned()) == node || is_named_after(name, &bundled()?.0)
+        Request::SetAttribute { name, value, .. }
+            if is_reserved(name) || has_controls(name, value.as_deref()) =>
+        {
+            false
         }
-        Request::Change { edits, without_quorum: false, .. } => {
+        Request::SetAttribute { host, name, .. } => {
+            host.get_or_insert_with(|| node.to_owned()) == node || {
+                let (primitive, cib) = bundled()?;
+                Names::of(&primitive, &cib).contains(name)
+            }
+        }
+        Request::Change { edits, without_quorum: false, origin, .. } => {
+            // No colon: `hafen config undo` would take the change for a user's.
+            *origin = format!("the container {node}");
             let [Edit::Patch { xml }] = &edits[..] else { return Err(Refusal::Denied) };
             let (primitive, before) = bundled()?;
             let mut after = before.clone();
@@ -69,9 +79,9 @@ fn permitted(
                 Err(PatchError::Base { .. }) => return Err(Refusal::Changed),
                 Err(_) => false,
                 Ok(()) => {
+                    let names = Names::of(&primitive, &before);
                     after.version().epoch.abs_diff(before.version().epoch) <= 1
-                        && without_attributes_of(&primitive, before)
-                            == without_attributes_of(&primitive, after)
+                        && without_attributes_of(&names, before) == without_attributes_of(&names, after)
                 }
             }
         }
@@ -85,18 +95,53 @@ fn permitted(
     if is_permitted { Ok(request) } else { Err(Refusal::Denied) }
 }
 
-/// `master-db`, `db-bootstrap`, `db_REPL_INFO`; but no option of the cluster.
-fn is_named_after(name: &str, primitive: &str) -> bool {
-    let words = |text: &str| format!("-{}-", text.replace(['_', ':'], "-"));
-    name != primitive
-        && words(name).contains(&words(primitive))
-        && catalogue::CLUSTER.iter().all(|option| option.name != name)
+/// Whether only the cluster may set an attribute, such as `#kind`, which keeps resources off a node. Health agents set `#health*`.
+fn is_reserved(name: &str) -> bool {
+    name.starts_with('#') && !name.starts_with("#health") || name.starts_with("hafen-")
+}
+
+/// Whether an attribute could steer the terminal that shows it, or forge a line there.
+fn has_controls(name: &str, value: Option<&str>) -> bool {
+    name.contains(char::is_control)
+        || value.is_some_and(|value| value.contains(|one: char| one.is_control() && !"\t\n".contains(one)))
+}
+
+/// A name between separators, so that it is found only as whole words.
+fn words(text: &str) -> String {
+    format!("-{}-", text.replace(['_', ':'], "-"))
+}
+
+/// The attributes that are named after a primitive: `master-db`, `db-bootstrap`, `db_REPL_INFO`.
+struct Names {
+    own: String,
+    /// The ids of other primitives that contain its own, such as `drbd-db`.
+    others: Vec<String>,
+}
+
+impl Names {
+    fn of(primitive: &str, cib: &Cib) -> Self {
+        let own = words(primitive);
+        let others = cib.primitives().filter(|one| one.id() != primitive).map(|one| words(one.id()));
+        Self { others: others.filter(|other| other.contains(&own)).collect(), own }
+    }
+
+    fn contains(&self, name: &str) -> bool {
+        let is_option = catalogue::CLUSTER.iter().any(|option| option.name == name)
+            || options::find(options::CLUSTER_OPTIONS, options::canonical_property(name)).is_some();
+        let is_of_failure = ["fail-count-", "last-failure-"].iter().any(|prefix| name.starts_with(prefix));
+        let all = words(name);
+        all != self.own
+            && all.contains(&self.own)
+            && !(is_option || is_of_failure || name.starts_with('#') || is_reserved(name))
+            && !self.others.iter().any(|other| all.contains(other))
+    }
 }
 
 /// The configuration without its version, without the attributes that a primitive may set, and without the sets that hold no others.
-fn without_attributes_of(primitive: &str, mut cib: Cib) -> String {
+fn without_attributes_of(names: &Names, mut cib: Cib) -> String {
     let is_own = |pair: &Element<'_>| {
-        pair.name() == "nvpair" && pair.attribute("name").is_some_and(|name| is_named_after(name, primitive))
+        let is_plain = |name| names.contains(name) && !has_controls(name, pair.attribute("value"));
+        pair.name() == "nvpair" && pair.attribute("name").is_some_and(is_plain)
     };
     let sections = ["crm_config", "nodes"].into_iter().filter_map(|name| cib.section(name));
     let is_set = |set: &Element<'_>| matches!(set.name(), "cluster_property_set" | "instance_attributes");
@@ -142,7 +187,7 @@ mod tests {
         Request::Change {
             edits: vec![Edit::Patch { xml }],
             without_quorum: false,
-            origin: String::new(),
+            origin: "the container box-0".into(),
             written: None,
         }
     }
@@ -184,5 +229,36 @@ mod tests {
         {
             assert_eq!(ask("box-0", request), Err(Refusal::Denied));
         }
+    }
+
+    #[test]
+    fn a_node_cannot_pose_as_a_host_or_write_to_terminals() {
+        for name in ["#kind", "#uname", "#shutdown-all", "#hafen-alerts", "a\nb", "a\u{1b}[2J"] {
+            assert_eq!(ask("far", set(None, name)), Err(Refusal::Denied), "{name}");
+        }
+        assert!(ask("far", set(None, "#health-cpu")).is_ok());
+    }
+
+    #[test]
+    fn a_container_gains_nothing_by_the_id_of_its_primitive() {
+        let other = r#"</bundle><primitive id="drbd-db" class="ocf" provider="linbit" type="drbd"/>"#;
+        let cib = Cib::parse(&CIB.replace("</bundle>", other)).unwrap();
+        for name in ["master-drbd-db", "fail-count-db#start_0", "last-failure-db#start_0", "#health-db"] {
+            assert!(!Names::of("db", &cib).contains(name), "{name}");
+        }
+        assert!(Names::of("db", &cib).contains("master-db"));
+        let options = options::OWN_OPTIONS.iter().chain(options::ALIASES).map(|(name, _)| *name);
+        for name in options.chain(["hafen-remote"]) {
+            assert!(name.split('-').all(|word| !Names::of(word, &cib).contains(name)), "{name}");
+        }
+    }
+
+    #[test]
+    fn a_container_does_not_choose_its_author() {
+        let mut forged = property("db_REPL_INFO");
+        if let Request::Change { origin, .. } = &mut forged {
+            *origin = "root: crm".into();
+        }
+        assert_eq!(ask("box-0", forged), Ok(property("db_REPL_INFO")));
     }
 }

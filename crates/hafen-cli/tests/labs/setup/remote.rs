@@ -126,6 +126,12 @@ fn a_remote_node_runs_a_service_once_whatever_dies() {
     assert!(does(&lab, "host2", "attrd_updater -Q -n serves -N host4").contains(r#"value="host4""#));
     assert!(does(&lab, "host2", "crm_mon -1").contains("RemoteOnline: [ host4 ]"));
     refuses(&lab, "host4", "crm_attribute -n maintenance-mode -v true", &["may only read"]);
+    refuses(&lab, "host4", "attrd_updater -n '#kind' -U cluster", &[]);
+    does(&lab, "host4", "attrd_updater -n master-db -Y -d 3600");
+    does(&lab, "host1", "attrd_updater -n master-db -U 10");
+    until("a node's delay does not hold a host's value up", || {
+        does(&lab, "host2", "cibadmin -Q").contains("master-db")
+    });
     refuses(&lab, "host1", "hafen remove host4", &["may run resources"]);
     refuses(&lab, "host1", "hafen crm node delete host4", &["hafen remove host4"]);
     refuses(&lab, "host4", "hafen token", &["is a remote node"]);
