@@ -74,6 +74,9 @@ impl Watch {
             let _ = thread::Builder::new().name("offer".to_owned()).spawn(move || offering.send_offers());
             let follow = || migration::follow(&Paths::default(), |text| tracing::warn!("{text}"));
             let _ = thread::Builder::new().name("libvirt".to_owned()).spawn(follow);
+            let keep_off =
+                || migration::keep_autostart_off(&Paths::default(), |text| tracing::warn!("{text}"));
+            let _ = thread::Builder::new().name("autostart".to_owned()).spawn(keep_off);
         }
         if matches!(config.bus, BusConfig::Corosync { .. }) {
             let links = Arc::clone(&watch.links);

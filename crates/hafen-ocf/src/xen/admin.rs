@@ -8,6 +8,8 @@ use std::process::Command;
 use hafen_domain::{Guest, Hypervisor};
 use hafen_operations::hypervisor::{Facts, Found};
 use hafen_protocol::client::ConsoleKind;
+use hafen_setup::Paths;
+use hafen_setup::migration::xen_autostart::{self, MOVED_ASIDE};
 use hafen_vm::XlConfig;
 use serde_json::Value;
 
@@ -21,12 +23,9 @@ use crate::hypervisor::{Scratch, deadline, definition};
 use crate::outcome::AgentError;
 use crate::program;
 
-/// What is in here starts at boot.
-const AUTO_FOLDER: &str = "/etc/xen/auto";
-const FOLDERS: [&str; 3] = [AUTO_FOLDER, "/etc/xen/vm", "/etc/xen"];
+const FOLDERS: [&str; 3] = ["/etc/xen/auto", "/etc/xen/vm", "/etc/xen"];
 /// The ends of the names of files that are old copies.
-const COPIES: [&str; 8] = ["~", ".bak", ".old", ".orig", ".save", ".dpkg-old", ".dpkg-dist", RELEASED];
-const RELEASED: &str = ".before-hafen";
+const COPIES: [&str; 8] = ["~", ".bak", ".old", ".orig", ".save", ".dpkg-old", ".dpkg-dist", MOVED_ASIDE];
 
 impl From<AgentError> for String {
     fn from(error: AgentError) -> Self {
@@ -64,7 +63,7 @@ pub(crate) fn count(key: &str) -> Result<Option<u64>, String> {
     Ok((!is_no_xen_host()).then(|| xl().info()).transpose()?.map(|info| info.value(key).parse().unwrap_or(0)))
 }
 
-fn files_in(folder: &str) -> impl Iterator<Item = PathBuf> {
+fn files_in(folder: PathBuf) -> impl Iterator<Item = PathBuf> {
     let is_in_use =
         |name: &str| !name.starts_with("xlexample") && !COPIES.iter().any(|end| name.ends_with(end));
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
@@ -90,8 +89,8 @@ pub(crate) fn guests() -> Result<Vec<Found>, String> {
         .filter_map(Watcher::file)
         .filter_map(|path| Some((path.clone(), guest_in(&path)?)))
         .collect();
-    let in_folders =
-        FOLDERS.into_iter().flat_map(files_in).filter_map(|path| Some((path.clone(), guest_in(&path)?)));
+    let folders = xen_autostart::folder(&Paths::default()).into_iter().chain(FOLDERS.map(PathBuf::from));
+    let in_folders = folders.flat_map(files_in).filter_map(|path| Some((path.clone(), guest_in(&path)?)));
     // The file that a guest was started from counts before others with its name.
     let mut files: Vec<_> =
         in_folders.filter(|(_, one)| started.iter().all(|(_, other)| other.name != one.name)).collect();
@@ -153,16 +152,9 @@ pub(crate) fn balloon(guest: &Guest) -> Result<(), String> {
     Ok(xl().on(&domain, "mem-set", &[&format!("{}m", guest.sizes.memory_mib)])?)
 }
 
-/// Takes the guest's file out of the folder of those that start at boot.
+/// Takes the guest's files out of the folder of those that start at boot.
 pub(crate) fn release(guest: &Guest) -> Result<(), String> {
-    // xendomains also starts a copy such as `web.bak`.
-    let all = fs::read_dir(AUTO_FOLDER).into_iter().flatten().flatten().map(|entry| entry.path());
-    for path in all.filter(|path| guest_in(path).is_some_and(|one| one.name == guest.name)) {
-        let aside = format!("/etc/xen/{}{RELEASED}", path.file_name().unwrap_or_default().display());
-        let done = if path.is_symlink() { fs::remove_file(&path) } else { fs::rename(&path, aside) };
-        done.map_err(|error| format!("cannot remove {}: {error}", path.display()))?;
-    }
-    Ok(())
+    xen_autostart::remove(&Paths::default(), &guest.name).map_err(|error| error.to_string())
 }
 
 /// The console of a resource, if it is a guest of xl here.

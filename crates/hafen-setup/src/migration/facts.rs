@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::certificates::{self, LIBVIRT};
 use super::settings::{GUESTS, Settings};
-use super::{Guest, handshake, in_time, libvirtd, xendomains};
+use super::{Guest, handshake, in_time, libvirtd, xen_autostart, xendomains};
 use crate::{Host, Paths, SetupError};
 
 /// Facts of one host. Fields that are added have defaults.
@@ -73,8 +73,7 @@ pub(super) fn gather(host: &Host, guests: &[Guest], targets: &[String]) -> Resul
         };
         let pv = Some(ids(Guest::is_pv)).filter(|pv| !pv.is_empty() && lacks_shadow_paging(&host));
         let mut autostart = BTreeSet::from_iter(ids(|guest, paths| guest.autostart(paths).is_some()));
-        autostart
-            .extend(xendomains::autostarts(&host.paths, &guests)?.into_iter().map(|(vm, _)| vm.id.clone()));
+        autostart.extend(xen_autostart::of(&host.paths, &guests)?.into_iter().map(|(vm, _)| vm.id.clone()));
         Ok(VmFacts {
             libvirt,
             agents: agents(&host.paths),

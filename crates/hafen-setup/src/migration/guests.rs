@@ -10,12 +10,14 @@ use hafen_client::Client;
 use hafen_vm::{VirtualMachine, VmAgent, XlConfig, virtual_machines};
 use serde::{Deserialize, Serialize};
 
-use super::{in_time, libvirtd};
-use crate::{Host, Paths, SetupError, disk};
+use crate::{Host, Paths, SetupError, disk, services};
 
 const DAEMON_TIMEOUT: Duration = Duration::from_secs(10);
 /// Linux follows no more links in a row.
 const LINKS_MAXIMUM: usize = 40;
+/// libvirt's drivers, each with its folder of links to the guests that it starts at boot.
+pub(super) const AUTOSTART: [(&str, &str); 2] =
+    [("qemu:///system", "/etc/libvirt/qemu/autostart"), ("xen:///system", "/etc/libvirt/libxl/autostart")];
 
 /// A guest of libvirt or xl that the cluster manages.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -100,13 +102,12 @@ impl Guest {
         self.name(paths).into_iter().flat_map(files).any(|file| file != self.file && paths.at(file).exists())
     }
 
-    /// The domain's name and the link by which libvirtd starts it at boot, if there is one.
-    pub(super) fn autostart(&self, paths: &Paths) -> Option<(String, PathBuf)> {
+    /// The domain's name, its driver and the link by which libvirtd starts it at boot, if there is one.
+    pub(super) fn autostart(&self, paths: &Paths) -> Option<(String, &'static str, PathBuf)> {
         let name = self.name(paths)?;
-        let links =
-            ["qemu", "libxl"].map(|driver| paths.at(format!("/etc/libvirt/{driver}/autostart/{name}.xml")));
-        let link = links.into_iter().find(|link| link.is_symlink())?;
-        Some((name, link))
+        let links = AUTOSTART.map(|(uri, folder)| (uri, paths.at(format!("{folder}/{name}.xml"))));
+        let (uri, link) = links.into_iter().find(|(_, link)| link.is_symlink())?;
+        Some((name, uri, link))
     }
 
     /// Whether it is a guest of libvirt's Xen driver.
@@ -133,16 +134,14 @@ pub(super) fn of_cluster(host: &Host) -> Vec<Guest> {
     xml.ok().and_then(|xml| Cib::parse(&xml).ok()).map(|cib| of(&cib)).unwrap_or_default()
 }
 
-/// Turns autostart off for the cluster's guests, and for no others. Returns a note for each.
-pub(super) fn end_autostart(host: &Host) -> Result<Vec<String>, SetupError> {
-    let (guests, paths) = (of_cluster(host), host.paths.clone());
-    let found: Vec<(String, PathBuf)> = in_time("reading the guests' definitions", move || {
-        Ok(guests.iter().filter_map(|guest| guest.autostart(&paths)).collect())
-    })?;
-    let end = |(name, link): (String, PathBuf)| {
-        libvirtd::plan_restart(&host.paths)?;
+/// Turns libvirt's autostart off for these guests. Returns a note for each that had it.
+pub(super) fn end_autostart(paths: &Paths, guests: &[Guest]) -> Result<Vec<String>, SetupError> {
+    let end = |(name, uri, link): (String, &str, PathBuf)| {
+        // A libvirtd that does not run reads the links when it starts.
+        let arguments = ["-c", uri, "autostart", "--disable", "--domain", &name];
+        let _ = services::output(&paths.at("/usr/bin/virsh"), &arguments, DAEMON_TIMEOUT);
         disk::remove(&link)?;
         Ok(format!("autostart of {name} is now off: the cluster starts it"))
     };
-    found.into_iter().map(end).collect()
+    guests.iter().filter_map(|guest| guest.autostart(paths)).map(end).collect()
 }

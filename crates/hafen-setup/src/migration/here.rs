@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::settings::Settings;
-use super::{Leases, Options, certificates, guests, leases, libvirtd, xendomains};
+use super::{Leases, Options, certificates, guests, in_time, leases, libvirtd, xendomains};
 use crate::{Host, Paths, SetupError};
 
 /// How often the daemon looks whether the certificates are up to date.
@@ -32,7 +32,7 @@ pub struct Outcome {
 }
 
 /// Not the lock of the host's set-up: a slow libvirtd must keep no host from joining.
-fn lock(paths: &Paths) -> Result<File, SetupError> {
+pub(super) fn lock(paths: &Paths) -> Result<File, SetupError> {
     hafen_sys::closed_folder(&paths.run_dir()).map_err(SetupError::system("create", paths.run_dir()))?;
     let path = paths.run_dir().join("libvirt-setup.lock");
     let file = hafen_sys::lock_file(&path).map_err(SetupError::system("open the lock", &path))?;
@@ -97,7 +97,9 @@ fn apply(host: &Host, options: &Options) -> Result<Outcome, SetupError> {
     }
     settings.save()?;
     libvirtd::set_units(host, tls)?;
-    notes.extend(guests::end_autostart(host)?);
+    let (vms, own_paths) = (guests::of_cluster(host), paths.clone());
+    notes
+        .extend(in_time("reading the guests' definitions", move || guests::end_autostart(&own_paths, &vms))?);
     let leases = settings.leases();
     let running: Vec<String> = libvirtd::running_guests(paths).into_iter().map(|(name, _)| name).collect();
     if leases != leases_before && !running.is_empty() {

@@ -3,6 +3,7 @@
 //! Hafen stores nothing of its own for this. The certificates follow from the cluster's key and corosync.conf, and the settings are
 //! marked in libvirt's files. So each host sets itself up, and any step can be repeated.
 
+mod autostart_watch;
 mod certificates;
 mod conf_file;
 mod facts;
@@ -12,6 +13,7 @@ mod here;
 mod leases;
 mod libvirtd;
 mod settings;
+pub mod xen_autostart;
 mod xendomains;
 
 use std::collections::BTreeMap;
@@ -21,6 +23,7 @@ use std::time::Duration;
 use hafen_cib::Cib;
 use serde::{Deserialize, Serialize};
 
+pub use autostart_watch::keep_autostart_off;
 pub use facts::{LibvirtFacts, VmFacts};
 pub use guests::Guest;
 pub use here::{Outcome, close, follow};

@@ -267,6 +267,19 @@ fn xendomains_no_longer_saves_or_restores_guests() {
 }
 
 #[test]
+fn a_host_that_leaves_still_skips_the_files_of_the_clusters_vms() {
+    const SKIPS: &str = "# Set by Hafen:\nGLOBIGNORE='/etc/xen/auto/.*:/etc/xen/auto/web'\n";
+    let stage = Stage::new(1);
+    stage.write(1, "/etc/default/xendomains", &format!("XENDOMAINS_RESTORE=true\n{SKIPS}"));
+    set_up(&stage, &Options::default());
+    migration::close(stage.host(1)).unwrap();
+    assert_eq!(
+        stage.text(1, "/etc/default/xendomains").unwrap(),
+        format!("XENDOMAINS_RESTORE=true\n{SKIPS}")
+    );
+}
+
+#[test]
 fn a_guest_that_xendomains_starts_at_boot_is_an_error() {
     for (setting, file, name, is_found) in [
         ("", "/etc/xen/auto/10-web.bak", "web", true),

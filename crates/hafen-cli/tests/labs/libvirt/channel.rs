@@ -92,11 +92,15 @@ pub(crate) fn is_checked_and_repaired() -> Option<()> {
         &format!("virsh 'define {}; define {other}; autostart vm1; autostart vm2'", ours.display()),
     );
     stand.run("host1", "rm -r /etc/pki/CA /etc/pki/libvirt /etc/pki/qemu");
-    let text = check(&stand);
-    has(&text, "host2 has autostart on for vm1");
-    has(&text, "not set up on host1");
-    has(&stand.run("host1", "hafen vm setup"), "autostart of vm1 is now off");
-    assert_eq!(stand.run("host2", "virsh list --all --autostart --name"), "vm2");
+    has(&check(&stand), "not set up on host1");
+    until("the daemon has turned autostart off", || {
+        stand.run("host2", "virsh list --all --autostart --name") == "vm2"
+    });
+    stand.run("host1", &format!("virsh 'define {}; autostart vm1'", ours.display()));
+    has(&check(&stand), "host1 has autostart on for vm1");
+    stand.run("host1", "hafen vm setup");
+    assert_eq!(stand.run("host1", "virsh list --all --autostart --name"), "");
+    stand.run("host1", "virsh undefine --keep-nvram --keep-tpm vm1");
     has(&check(&stand), "on host2 can run a second copy of vm1");
     stand.run("host2", "virsh undefine --keep-nvram --keep-tpm vm1");
     is_fine(check(&stand));

@@ -1,0 +1,64 @@
+//! Keeps autostart off for the cluster's VMs after a host was set up. A link can be made, or a VM added, at any time.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::PathBuf;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use super::{certificates, guests, here, xen_autostart, xendomains};
+use crate::{Host, Paths, SetupError};
+
+const LOOK_INTERVAL: Duration = Duration::from_secs(10);
+/// Unchanged folders are compared with the cluster's VMs again after this time.
+const COMPARE_INTERVAL: Duration = Duration::from_secs(60);
+
+/// What the autostart folders held at the last comparison, and its time.
+#[derive(Default)]
+struct AutostartWatch(Option<(BTreeSet<PathBuf>, Instant)>);
+
+impl AutostartWatch {
+    /// Turns autostart off where that is due. Returns notes for the log.
+    fn look(&mut self, host: &Host) -> Result<Vec<String>, SetupError> {
+        let paths = &host.paths;
+        // A host that was not set up is left as it is.
+        let has_libvirt = certificates::are_installed(paths);
+        let has_xen = xendomains::is_installed(paths) && !xendomains::is_armed(host)?;
+        let of_libvirt = guests::AUTOSTART.iter().filter(|_| has_libvirt).map(|(_, folder)| paths.at(folder));
+        let folders = of_libvirt.chain(has_xen.then(|| xen_autostart::folder(paths)).flatten());
+        let entries = folders.flat_map(fs::read_dir).flatten().flatten();
+        let files: BTreeSet<PathBuf> = entries.map(|entry| entry.path()).collect();
+        let is_compared =
+            |(known, at): &(BTreeSet<PathBuf>, Instant)| *known == files && at.elapsed() < COMPARE_INTERVAL;
+        if files.is_empty() || self.0.as_ref().is_some_and(is_compared) {
+            return Ok(Vec::new());
+        }
+        self.0 = Some((files, Instant::now()));
+        let vms = guests::of_cluster(host);
+        let mut notes = if has_libvirt { guests::end_autostart(paths, &vms)? } else { Vec::new() };
+        // If the storage hangs, the first read does, and holds no lock.
+        if has_xen && !xen_autostart::of(paths, &vms)?.is_empty() {
+            let _lock = here::lock(paths)?;
+            notes.extend(xen_autostart::end(paths, &vms)?);
+        }
+        Ok(notes)
+    }
+}
+
+/// Runs for ever, in a thread of the daemon that does nothing else: a VM's file may be on storage that hangs.
+pub fn keep_autostart_off(paths: &Paths, tell: impl Fn(&str)) -> ! {
+    let mut watch = AutostartWatch::default();
+    loop {
+        thread::sleep(LOOK_INTERVAL);
+        if !xendomains::is_installed(paths) && !certificates::are_installed(paths) {
+            continue;
+        }
+        match Host::this(paths.clone()).and_then(|host| watch.look(&host)) {
+            Ok(notes) => notes.iter().for_each(|note| tell(note)),
+            Err(error) => {
+                tell(&format!("autostart of the cluster's VMs cannot be turned off: {error}"));
+                thread::sleep(COMPARE_INTERVAL);
+            }
+        }
+    }
+}
