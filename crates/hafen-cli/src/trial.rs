@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 
 use crate::arguments::{
-    AlertCommand, Command, ConfigCommand, FenceCommand, SiteCommand, StorageCommand, VmCommand,
+    AlertCommand, Command, ConfigCommand, FenceCommand, SiteCommand, StorageCommand, SwitchOverCommand,
+    VmCommand,
 };
 use crate::exit::WrongInput;
 
@@ -43,8 +44,37 @@ fn changes_cluster(command: &Command) -> bool {
         Command::Alarm(arguments) => arguments.command.is_some(),
         Command::Quorum(arguments) => arguments.command.is_some(),
         Command::Balance { apply, .. } => *apply,
-        Command::Node(_) | Command::Shutdown { .. } | Command::Remove { .. } => true,
-        _ => false,
+        Command::SwitchOver(command) => !matches!(command, SwitchOverCommand::Check),
+        Command::Node(_) | Command::Shutdown { .. } | Command::Remove { .. } | Command::Leave { .. } => true,
+        // These change only what is not in a CIB.
+        Command::Init(_)
+        | Command::Join(_)
+        | Command::Token { .. }
+        | Command::Link { .. }
+        | Command::Pki { .. }
+        | Command::Files { .. }
+        | Command::InstallApplets { .. }
+        | Command::ManPages { .. }
+        // These only read, or use the file.
+        | Command::Shell { .. }
+        | Command::Status { .. }
+        | Command::Capacity { .. }
+        | Command::Events { .. }
+        | Command::Check(_)
+        | Command::Budget(_)
+        | Command::Explain(_)
+        | Command::Completion { .. }
+        // Labs, services and agents.
+        | Command::Demo(_)
+        | Command::Lab(_)
+        | Command::Net(_)
+        | Command::Console(_)
+        | Command::Daemon { .. }
+        | Command::RingCheck
+        | Command::Remote { .. }
+        | Command::Executor(_)
+        | Command::Hypervisor
+        | Command::Ocf { .. } => false,
     }
 }
 

@@ -1,6 +1,6 @@
 //! `hafen config`.
 
-use std::io::{Read, Write};
+use std::io::{ErrorKind, Write};
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -9,7 +9,7 @@ use hafen_applets::guard;
 use hafen_cib::old_names::{Note, translate};
 use hafen_cib::upgrade::{Loss, losses, upgrade};
 use hafen_cib::{Cib, Document, Patchset};
-use hafen_operations::{ChangedObject, Cluster, PastChange};
+use hafen_operations::{ChangedObject, Cluster, PastChange, read_within};
 use hafen_protocol::client::Edit;
 
 use super::alarm::utc;
@@ -20,7 +20,7 @@ use crate::exit::WrongInput;
 use crate::{target, trial};
 
 /// A configuration of more than this is none (64 MiB, the bound of the daemon's socket).
-const FILE_BYTES_MAXIMUM: u64 = 60 << 20;
+const FILE_BYTES_MAXIMUM: usize = 60 << 20;
 
 pub(super) fn run(command: ConfigCommand, connection: &Connection) -> anyhow::Result<ExitCode> {
     match command {
@@ -187,19 +187,17 @@ fn tell_notes(notes: &[Note], left: &[Loss], dry_run: bool) {
 
 /// The text of a file, unpacked and in UTF-8.
 pub(super) fn read(file: &Path) -> anyhow::Result<String> {
-    let mut text = Vec::new();
-    if file == Path::new("-") {
-        std::io::stdin().take(FILE_BYTES_MAXIMUM + 1).read_to_end(&mut text).context("standard input")?;
+    let bytes = if file == Path::new("-") {
+        read_within(std::io::stdin(), FILE_BYTES_MAXIMUM)
     } else {
-        let opened = std::fs::File::open(file).with_context(|| format!("cannot read {}", file.display()))?;
-        let read = opened.take(FILE_BYTES_MAXIMUM + 1).read_to_end(&mut text);
-        read.with_context(|| format!("cannot read {}", file.display()))?;
-    }
-    if text.len() as u64 > FILE_BYTES_MAXIMUM {
-        return Err(
-            WrongInput(format!("{}: is larger than {FILE_BYTES_MAXIMUM} bytes", file.display())).into()
-        );
-    }
+        std::fs::File::open(file).and_then(|opened| read_within(opened, FILE_BYTES_MAXIMUM))
+    };
+    let text = match bytes {
+        Err(error) if error.kind() == ErrorKind::FileTooLarge => {
+            return Err(WrongInput(format!("{}: {error}", file.display())).into());
+        }
+        other => other.with_context(|| format!("cannot read {}", file.display()))?,
+    };
     let wrong = |error| WrongInput(format!("{}: {error}", file.display()));
     let text = hafen_cib::text::plain(text).map_err(wrong)?;
     String::from_utf8(text).map_err(|_| WrongInput(format!("{}: is no text in UTF-8", file.display())).into())

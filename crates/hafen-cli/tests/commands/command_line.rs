@@ -283,8 +283,15 @@ fn in_shell(line: &str) -> (i32, String) {
 #[test]
 fn a_trial_on_a_file_does_not_change_the_cluster() {
     for variable in ["CIB_file", "CIB_shadow"] {
-        for words in ["vm stop vm1", "node standby host1", "fence now host1", "config undo", "shutdown --all"]
-        {
+        for words in [
+            "vm stop vm1",
+            "node standby host1",
+            "fence now host1",
+            "config undo",
+            "shutdown --all",
+            "leave",
+            "switch-over begin",
+        ] {
             let (status, text) = in_shell(&format!("{variable}=cib.xml $H {words}"));
             assert!(status == 65 && text.contains(&format!("Unset {variable}")), "{words}: {status} {text}");
         }

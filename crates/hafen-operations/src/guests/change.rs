@@ -8,7 +8,7 @@ use hafen_vm::format_mib;
 
 use super::create::sizes_in_words;
 use super::resource::Ban;
-use super::storage::{named_by, needed_by, old_storage, remove_order, set_old_storage};
+use super::storage::{leave, named_by, needed_by, old_storage};
 use super::ties::Fit;
 use super::{Prepared, refuse, stored};
 use crate::history::state_before;
@@ -105,16 +105,11 @@ impl Prepared {
         let mut before = old_storage(&self.base, vm);
         before.extend(named_by(&self.base, old).into_iter().map(str::to_owned));
         let is_deferred = is_running || fit.partly_checked.contains(&fit.home);
-        let (needed, mut kept) = (needed_by(&self.base, new, fit), Vec::new());
-        for id in before.difference(&needed) {
-            if is_deferred {
-                kept.push(id.as_str());
-                self.lines.push(format!("  It depends on {id} as long as it may use that."));
-            } else if remove_order(&mut self.work, vm, id) {
-                self.lines.push(format!("  It no longer depends on {id}."));
-            }
-        }
-        set_old_storage(&mut self.work, vm, &kept);
+        let needed = needed_by(&self.base, new, fit);
+        let freed = leave(&mut self.work, vm, before.difference(&needed), |_| is_deferred);
+        let kept = old_storage(&self.work, vm);
+        self.lines.extend(kept.iter().map(|id| format!("  It depends on {id} as long as it may use that.")));
+        self.lines.extend(freed.iter().map(|id| format!("  It no longer depends on {id}.")));
     }
 }
 

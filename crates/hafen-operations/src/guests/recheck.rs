@@ -14,7 +14,7 @@ use hafen_vm::{VirtualMachine, VmAgent, virtual_machines};
 
 use super::Prepared;
 use super::resource::{Ban, is_banned};
-use super::storage::{needed_by, old_storage, remove_order, set_old_storage};
+use super::storage::{leave, needed_by, old_storage};
 use super::ties::{Answers, Fit, Shortfall, needs_of};
 use crate::cluster::now;
 use crate::hypervisor::{Found, INCOMPATIBLE_CPU};
@@ -114,15 +114,8 @@ impl Prepared {
             return None;
         }
         let in_use = live.map(|live| needed_by(&self.base, live, &fit)).unwrap_or_default();
-        let (needed, mut kept) = (needed_by(&self.base, definition, &fit), Vec::new());
-        for storage in old.difference(&needed) {
-            if in_use.contains(storage) {
-                kept.push(storage.as_str());
-            } else {
-                remove_order(work, id, storage);
-            }
-        }
-        set_old_storage(work, id, &kept);
+        let needed = needed_by(&self.base, definition, &fit);
+        leave(work, id, old.difference(&needed), |storage| in_use.contains(storage));
         Some(())
     }
 

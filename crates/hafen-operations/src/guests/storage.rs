@@ -21,13 +21,23 @@ pub(super) fn old_storage(cib: &Cib, vm: &str) -> BTreeSet<String> {
     list.into_iter().flat_map(str::split_whitespace).map(str::to_owned).collect()
 }
 
-pub(super) fn set_old_storage(cib: &mut Cib, vm: &str, storage: &[&str]) {
-    let Some(primitive) = cib.resource(vm).map(|resource| resource.element().node()) else { return };
-    if storage.is_empty() {
-        cib.remove_pair(primitive, "meta_attributes", OLD_STORAGE);
-    } else {
-        set_value(cib, primitive, "meta_attributes", OLD_STORAGE, storage.join(" "));
+/// Frees a VM of storage that its definition has left, but records what `is_in_use` as its old storage. Returns what it was freed of.
+pub(super) fn leave<'a>(
+    cib: &mut Cib,
+    vm: &str,
+    left: impl Iterator<Item = &'a String>,
+    is_in_use: impl Fn(&str) -> bool,
+) -> Vec<&'a str> {
+    let (kept, mut freed): (Vec<&str>, Vec<&str>) = left.map(String::as_str).partition(|id| is_in_use(id));
+    freed.retain(|id| remove_order(cib, vm, id));
+    if let Some(primitive) = cib.resource(vm).map(|resource| resource.element().node()) {
+        if kept.is_empty() {
+            cib.remove_pair(primitive, "meta_attributes", OLD_STORAGE);
+        } else {
+            set_value(cib, primitive, "meta_attributes", OLD_STORAGE, kept.join(" "));
+        }
     }
+    freed
 }
 
 /// The storage that a guest has files on, as far as its home could examine them.
