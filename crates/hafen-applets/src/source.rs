@@ -281,6 +281,7 @@ impl From<Failure> for Failed {
             | Failure::Joined(_)
             | Failure::SeveralValues { .. }
             | Failure::Undone { .. }
+            | Failure::NothingLeft(_)
             | Failure::NoSuchChange(_)
             | Failure::NoSuchObject(_)
             | Failure::Outdated

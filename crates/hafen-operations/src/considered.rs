@@ -1,6 +1,6 @@
 //! Changes that somebody has in mind, looked at together, and made together.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use hafen_cib::Cib;
 use hafen_cib::merge::{Conflict, touched};
@@ -166,9 +166,10 @@ pub struct CarriedOut {
     pub left: Vec<Failure>,
 }
 
-/// What others have changed since a version, as far as that is on record.
+/// What was changed since a version, as far as that is on record.
 enum Others {
-    Touched(BTreeSet<Conflict>),
+    /// The objects, each with whether only this user has changed it.
+    Touched(BTreeMap<Conflict, bool>),
     Unknown,
 }
 
@@ -194,7 +195,7 @@ impl Cluster {
             false => Default::default(),
         };
         let others = match since.filter(|_| is_past) {
-            None => Others::Touched(BTreeSet::new()),
+            None => Others::Touched(BTreeMap::new()),
             Some(since) => touched_by_others(&records, &present, since, self.origin()),
         };
         let mut draft = Self::of_draft(before.clone());
@@ -210,7 +211,10 @@ impl Cluster {
             passing.extend(aim.map(|aim| (place, aim)));
             if let (Some(was), Others::Touched(theirs)) = (was, &others) {
                 let ours = touched(&was, &draft.cib(false)?).into_iter().map(|(_, one)| one);
-                for one in ours.filter(|one| theirs.contains(one) && !settled.contains(&one.id)) {
+                // A text replaces whole objects, and so also what the same user has changed in another tab.
+                let is_text = matches!(proposal, Proposal::Configure { .. });
+                let is_changed = |one: &Conflict| theirs.get(one).is_some_and(|is_own| is_text || !is_own);
+                for one in ours.filter(|one| is_changed(one) && !settled.contains(&one.id)) {
                     disputed.entry(one).or_default().push(place);
                 }
             }
@@ -280,17 +284,17 @@ impl Cluster {
     }
 }
 
-/// What others have changed since a version. What somebody has changed themselves, they know.
+/// What was changed since a version. `own` is the origin of this user's changes.
 fn touched_by_others(records: &[ChangeRecord], present: &Cib, since: &str, own: &str) -> Others {
-    let mut found = BTreeSet::new();
+    let mut found = BTreeMap::new();
     let mut after = present.clone();
     for record in records {
         if after.version().to_string() == since {
             break;
         }
         let Some(before) = state_before(after.clone(), record) else { return Others::Unknown };
-        if !record.origin.starts_with(own) {
-            found.extend(touched(&before, &after).into_iter().map(|(_, one)| one));
+        for (_, one) in touched(&before, &after) {
+            *found.entry(one).or_insert(true) &= record.origin.starts_with(own);
         }
         after = before;
     }

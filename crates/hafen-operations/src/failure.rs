@@ -163,6 +163,11 @@ pub enum Failure {
         /// The version that undid it.
         by: String,
     },
+    /// Later changes have taken all of a change back.
+    #[error(
+        "nothing is left of the change to {0}, so an undo would do nothing. To take back a move, move the VM again"
+    )]
+    NothingLeft(String),
     /// There is no such version on record.
     #[error("no change to {0} is on record: `hafen config history` lists them")]
     NoSuchChange(String),

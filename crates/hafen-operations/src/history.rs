@@ -107,11 +107,15 @@ impl Cluster {
         self.change(|cib| {
             let (was_valid, vms) = (conforms(cib), virtual_machines(cib));
             let defined: Vec<_> = cib.primitives().filter(|one| one.meta(DEFINITION).is_some()).map(|one| one.id().to_owned()).collect();
+            let unchanged = cib.clone();
             merge(&after, &before, cib).map_err(|conflicts| Failure::ChangedAgain {
                 version: version.clone(),
                 objects: conflicts.iter().map(in_words).collect(),
                 by: last_change_of(&conflicts, later, present),
             })?;
+            if *cib == unchanged {
+                return Err(Failure::NothingLeft(version.clone()));
+            }
             for vm in vms.iter().filter(|vm| vm.should_run) {
                 let why = match virtual_machine(cib, &vm.id) {
                     Some(then) if then.agent != vm.agent => format!("another agent would restart {}. Stop it first", vm.id),
@@ -308,6 +312,14 @@ mod tests {
         assert!(history_of(records.clone(), other.clone(), 10).iter().all(|one| one.objects.is_none()));
         let refused = cluster.undo_of(&records, &other, None);
         assert!(matches!(refused, Err(Failure::NotOnRecord(_))), "{refused:?}");
+    }
+
+    #[test]
+    fn an_undo_that_would_change_nothing_is_refused() {
+        let [one, two, three] = [cib(1, ""), cib(2, &dummy("a", "1")), cib(3, "")];
+        let records = [record(&two, &three), record(&one, &two)];
+        let refused = Cluster::of_draft(three.clone()).undo_of(&records, &three, Some("0.2.0"));
+        assert!(matches!(refused, Err(Failure::NothingLeft(_))), "{refused:?}");
     }
 
     #[test]

@@ -116,7 +116,7 @@ impl Picture {
         self.awaited.get(id)
     }
 
-    /// How many virtual machines should run, and how many of them do not.
+    /// How many virtual machines should run, and how many of them are down or on a lost host.
     #[must_use]
     pub fn machines(&self) -> (usize, usize) {
         let machines = self.status.resources.iter().filter(|report| report.virtual_machine);
@@ -149,6 +149,11 @@ impl Picture {
         let is_vm =
             |name: &str| self.status.resources.iter().any(|one| one.id == name && one.virtual_machine);
         let unknown = self.resources.iter().filter(|one| self.awaits_probe(one) && is_vm(&one.name)).count();
+        let on_lost = |one: &&Whereabouts| {
+            let is_lost = |host: &String| self.lost_hosts().any(|lost| lost == host);
+            one.is_primitive && !one.hosts.is_empty() && one.hosts.iter().all(is_lost) && is_vm(&one.name)
+        };
+        let unfenced = self.resources.iter().filter(on_lost).count();
         match self.machines() {
             (0, _) => None,
             _ if !self.sees_all() => {
@@ -157,6 +162,16 @@ impl Picture {
             (_, 0) if unknown == 1 => Some("The state of 1 VM is unknown until it is probed".to_owned()),
             (_, 0) if unknown > 1 => {
                 Some(format!("The state of {unknown} VMs is unknown until they are probed"))
+            }
+            (1, 1) if unfenced == 1 => Some("The machine is on a lost host, and may still run".to_owned()),
+            (all, affected) if unfenced > 0 => {
+                let verb = |count| if count == 1 { "is" } else { "are" };
+                let down = Some(affected.saturating_sub(unfenced)).filter(|down| *down > 0);
+                let down = down.map(|down| format!("; {down} {} down", verb(down))).unwrap_or_default();
+                Some(format!(
+                    "{unfenced} of {all} machines {} on a lost host, and may still run{down}",
+                    verb(unfenced)
+                ))
             }
             (1, 0) => Some("The machine runs".to_owned()),
             (1, 1) => Some("The machine is down".to_owned()),

@@ -149,7 +149,7 @@ impl Problem {
         let held = if self.holds_up.is_empty() {
             String::new()
         } else {
-            format!(". Down because of it: {}", names(&self.holds_up))
+            format!(". Affected: {}", names(&self.holds_up))
         };
         format!("{}{why}{held}", self.cause)
     }

@@ -125,7 +125,7 @@ pub(super) fn render(picture: &Picture) -> String {
         if !resources.is_empty() {
             lines.push(String::new());
             lines.push(title.to_owned());
-            lines.extend(resources.iter().map(|resource| resource_line(resource, width)));
+            lines.extend(resources.iter().map(|resource| resource_line(picture, resource, width)));
         }
     }
     for (at, (name, space)) in hafen_operations::pool_spaces(report).iter().enumerate() {
@@ -162,10 +162,15 @@ fn remote_lines(nodes: &[RemoteReport]) -> Vec<String> {
     [String::new(), "Remote nodes".to_owned()].into_iter().chain(nodes.iter().map(line)).collect()
 }
 
-fn resource_line(resource: &ResourceReport, width: usize) -> String {
+fn resource_line(picture: &Picture, resource: &ResourceReport, width: usize) -> String {
     let mut line = format!("  {:<width$}  {:<10}", resource.id, resource.state);
     if !resource.hosts.is_empty() {
         line += &format!(" {}", resource.hosts.join(", "));
+    }
+    let instances = picture.resources.iter().filter(|one| one.promoted && one.history == resource.id);
+    let promoted: Vec<&str> = instances.flat_map(|one| &one.hosts).map(String::as_str).collect();
+    if !promoted.is_empty() {
+        line += &format!("  (promoted on {})", promoted.join(", "));
     }
     if !resource.reason.is_empty() {
         line += &format!("  ({})", resource.reason);
@@ -279,11 +284,19 @@ mod tests {
         report.hosts[0].name = "host1".into();
         report.hosts.truncate(1);
         let text = render(&picture(report));
-        let head = "The machine is down\nNOT PROTECTED: maintenance mode is on\n  -> mend it\n! host1 is lost. Down because of it: vm1\nCluster ";
+        let head = "The machine is on a lost host, and may still run\nNOT PROTECTED: maintenance mode is on\n  -> mend it\n! host1 is lost. Affected: vm1\nCluster ";
         assert!(text.starts_with(head), "{text}");
         for wanted in ["maintenance mode is on", "vm1 is not managed. mend it", "WARNING: a full disk"] {
             assert_eq!(text.matches(wanted).count(), 1, "{wanted}: {text}");
         }
+    }
+
+    #[test]
+    fn the_promoted_instance_is_named() {
+        let mut picture = picture(report());
+        assert!(!render(&picture).contains("promoted"));
+        picture.resources[0].promoted = true;
+        assert!(render(&picture).contains("host1  (promoted on host1)"), "{}", render(&picture));
     }
 
     #[test]

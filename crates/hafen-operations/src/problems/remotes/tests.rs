@@ -92,7 +92,7 @@ fn a_resource_on_a_healthy_node_is_no_problem() {
 #[test]
 fn a_lost_node_is_one_row_with_what_is_down() {
     let scene = Scene::connected("unclean", "it does not answer").failed("monitor");
-    let text = "the remote node far is lost: it does not answer. Down because of it: web. If it stays so, check far and its network";
+    let text = "the remote node far is lost: it does not answer. Affected: web. If it stays so, check far and its network";
     assert_eq!(scene.rows(), [(Urgency::Mending, text.to_owned())]);
 }
 
@@ -114,7 +114,8 @@ fn a_lost_node_that_cannot_be_fenced_waits_for_a_human() {
         fix,
         host: Some("far".into()),
     });
-    let text = "the remote node far is lost: no host is connected to it. Down because of it: web. Mend its fence device";
+    let text =
+        "the remote node far is lost: no host is connected to it. Affected: web. Mend its fence device";
     assert_eq!(scene.rows(), [(Urgency::Human, text.to_owned())]);
 }
 
@@ -123,7 +124,7 @@ fn an_offline_node_that_is_tried_again_is_one_calm_row() {
     let scene =
         Scene { on_host: start("far", REMOTE, 1), ..Scene::new("offline", "its connection is stopped") }
             .failed("start");
-    let text = "the remote node far is offline: it does not answer, and is tried again. Down because of it: web. \
+    let text = "the remote node far is offline: it does not answer, and is tried again. Affected: web. \
                 Start it, or mend its network: it is connected by itself";
     assert_eq!(scene.rows(), [(Urgency::Mending, text.to_owned())]);
 }
@@ -136,7 +137,7 @@ fn a_guest_node_that_is_off_with_its_machine_names_the_machine() {
     );
     let mut scene = Scene { resource, ..Scene::new("offline", "its connection is stopped") };
     scene.status.remote_nodes[0].machine = Some("vm".into());
-    let text = "the guest node far is offline: its machine vm is configured to be stopped. Down because of it: web. \
+    let text = "the guest node far is offline: its machine vm is configured to be stopped. Affected: web. \
                 `hafen crm resource start vm` starts it";
     assert_eq!(scene.rows(), [(Urgency::Stuck, text.to_owned())]);
 }
