@@ -24,6 +24,7 @@
   import Find from './parts/Find.svelte';
   import Foot from './parts/Foot.svelte';
   import Keys from './parts/Keys.svelte';
+  import Offer from './parts/Offer.svelte';
   import Menu from './parts/Menu.svelte';
   import Top from './parts/Top.svelte';
   import Tray from './parts/Tray.svelte';
@@ -147,4 +148,5 @@
   {#if desk.menu && !cluster.isCutOff}<aside aria-label="Menu"><Menu {...desk.menu} /></aside>{/if}
   {#if desk.dialog === 'find' && view && !cluster.isCutOff}<Find {view} />{/if}
   {#if desk.dialog === 'keys'}<Keys />{/if}
+  {#if desk.offered.proposals.length}<Offer />{/if}
 {/if}

@@ -3,7 +3,7 @@ import { api, ApiError } from './api';
 import { cluster } from './cluster.svelte';
 import type { Item, Kind } from './model/menu';
 import { route, type Route } from './model/route';
-import { EMPTY, add, opposite, read, written, type Draft } from './model/tray';
+import { EMPTY, add, older, opposite, read, written, type Draft } from './model/tray';
 import type { AboutConsole, Conflict, Outcome, Proposal } from './model/types';
 
 const THEME = 'hafen-theme';
@@ -15,6 +15,8 @@ class Desk {
   /** The last session ended without a log-out. */
   hasExpired = $state(false);
   draft = $state<Draft>(EMPTY);
+  /** Changes that came with a link. Anybody can write one, so they count only once the user has taken them. */
+  offered = $state<Draft>(EMPTY);
   /** What the changes lead to; nothing while that is being worked out. */
   outcome = $state<Outcome | null>(null);
   /** Why they cannot be applied, if so. */
@@ -69,10 +71,7 @@ class Desk {
   begin(user: string): void {
     this.user = user;
     this.draft = read(localStorage.getItem(this.#key()));
-    const given = this.#handedOver();
-    if (this.draft.proposals.length === 0) this.draft = given;
-    else this.draft = { ...this.draft, proposals: add(this.draft.proposals, ...given.proposals) };
-    this.#keep();
+    this.offered = this.#handedOver();
     api
       .about()
       .then((about) => (this.others = about.others))
@@ -108,6 +107,14 @@ class Desk {
     return read(decodeURIComponent(hash.slice(GIVEN.length)));
   }
 
+  /** Ends the offer. Its conflicts count as open, whatever the link says. */
+  answerOffer(isTaken: boolean): void {
+    const { proposals, since } = this.offered;
+    this.offered = EMPTY;
+    if (isTaken && since) this.proposeSince(since, ...proposals);
+    else if (isTaken) this.propose(...proposals);
+  }
+
   /** The same page at another host, with the same changes. */
   at(url: string): string {
     const given = this.draft.proposals.length ? GIVEN + encodeURIComponent(written(this.draft)) : '';
@@ -126,7 +133,7 @@ class Desk {
 
   /** The same for a change that was thought of with an earlier version: what others have changed since is not overwritten. */
   proposeSince(version: string, ...added: Proposal[]): void {
-    this.draft = { ...this.draft, since: this.draft.since ?? version };
+    this.draft = { ...this.draft, since: older(this.draft.since, version) };
     this.propose(...added);
   }
 

@@ -200,7 +200,7 @@ test('what somebody else changed while a form was open is not overwritten', asyn
   hafen('crm', 'resource', 'param', 'volume', 'set', 'fake', 'theirs');
   await add(page);
   await page.locator('.tray a[href="/changes"]').click();
-  await heading(page, /somebody else/);
+  await heading(page, /changed meanwhile/);
   await button(page, 'Discard all').click();
 });
 

@@ -73,6 +73,9 @@ test('while the daemon is dead the page says so, and another host takes the edit
   const other = await page.context().newPage();
   await other.goto(await page.getByRole('link', { name: 'Ask host2 instead' }).getAttribute('href'));
   await enter(other);
+  await other.getByRole('dialog').getByText('Stop vm2').waitFor();
+  assert.equal(await other.evaluate(() => localStorage.getItem('hafen-changes-demo')), null, 'a link adds nothing');
+  await other.getByRole('button', { name: 'Add to my changes' }).click();
   await hasBothChanges(other);
   await other.getByText('host2 as demo').waitFor();
   await other.close();

@@ -62,7 +62,7 @@ state('changes', async () => {
 });
 state('conflict', async () => {
   hafen('crm', 'resource', 'meta', 'vm2', 'set', 'priority', '7');
-  await heading(page, /somebody else/);
+  await heading(page, /changed meanwhile/);
   await page.getByText('Stop vm2', { exact: true }).waitFor();
 });
 state('host', async () => {

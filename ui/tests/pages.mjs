@@ -41,7 +41,10 @@ export const hostOf = (where, name) => where.locator('.host', { has: row(where, 
 /** Waits until a machine runs on a host, and its move has left nothing behind. */
 export async function arrives(where, name, host) {
   await where.locator(`.host[data-host=${host}] .vm[data-name=${name}] .cpu`).waitFor({ state: 'attached' });
-  await where.getByText(`cli-prefer-${name}:`).waitFor({ state: 'detached' });
+  for (let look = 0; hafen('config', 'show').includes(`cli-prefer-${name}`); look++) {
+    assert.ok(look < 240, `the constraint of ${name} stays`);
+    await where.waitForTimeout(250);
+  }
 }
 
 export async function middle(element) {

@@ -13,7 +13,7 @@ test('two who change the same thing are told', async () => {
   await page.getByRole('link', { name: /Look and apply/ }).waitFor();
   hafen('crm', 'resource', 'meta', 'vm3', 'set', 'priority', '7');
   await page.getByRole('link', { name: /Look and apply/ }).click();
-  await page.getByRole('heading', { name: /somebody else changed the same thing/ }).waitFor();
+  await page.getByRole('heading', { name: /the same thing was changed meanwhile/ }).waitFor();
   await page.getByText('priority=7').first().waitFor();
   await page
     .locator('.conflict')

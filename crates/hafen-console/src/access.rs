@@ -13,6 +13,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
 use crate::answers::Refused;
+use crate::connections::Connection;
 use crate::server::Console;
 
 /// The cookie that holds a session's token.
@@ -54,6 +55,9 @@ impl FromRequestParts<Arc<Console>> for User {
         let refused = || Refused::new(StatusCode::UNAUTHORIZED, "log-in", "Log in first");
         let token = token(&parts.headers).ok_or_else(refused)?;
         let name = console.sessions().user(token, Instant::now()).ok_or_else(refused)?;
+        if let Some(connection) = parts.extensions.get::<Arc<Connection>>() {
+            connection.has_session();
+        }
         Ok(Self { name, address: address(parts) })
     }
 }

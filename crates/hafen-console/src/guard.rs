@@ -276,7 +276,14 @@ mod tests {
     fn settings(listen: Option<&str>) -> Settings {
         let listen = listen.map(|address| address.parse().expect("an address"));
         let connect = Arc::new(|timeout| hafen_client::Client::connect("nowhere".as_ref(), timeout));
-        Settings { connect, listen, certificate: None, accounts: None, others: Vec::new() }
+        Settings {
+            connect,
+            listen,
+            certificate: None,
+            accounts: None,
+            others: Vec::new(),
+            private_metrics: false,
+        }
     }
 
     #[test]

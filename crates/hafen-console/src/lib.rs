@@ -11,6 +11,7 @@ mod api;
 mod assets;
 mod attempts;
 mod body;
+mod connections;
 mod door;
 mod explanation;
 mod guard;
@@ -25,6 +26,7 @@ mod past;
 mod remotes;
 mod server;
 mod sessions;
+mod shares;
 mod view;
 mod worker;
 
@@ -63,6 +65,8 @@ pub struct Settings {
     pub accounts: Option<PathBuf>,
     /// The consoles of other hosts: a name and an address each.
     pub others: Vec<(String, String)>,
+    /// Whether `/metrics` needs a log-in from loopback, too.
+    pub private_metrics: bool,
 }
 
 /// Why there is no console.

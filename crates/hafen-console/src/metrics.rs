@@ -1,15 +1,16 @@
-//! Figures for Prometheus, also without quorum. Programs on this host read them without a log-in; others log in.
+//! Figures for Prometheus, also without quorum. By default, programs on this host read them without a log-in.
 
 use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use axum::extract::{ConnectInfo, State};
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use hafen_protocol::client::{StatusReport, UNKNOWN};
+use tokio::sync::Mutex;
 
 use crate::access::User;
 use crate::answers::Refused;
@@ -20,23 +21,46 @@ const READER: &str = "hacluster";
 /// Prometheus asks again soon.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The last answer to a reader without a log-in, and when it was complete.
+#[derive(Default)]
+pub(crate) struct Local(Arc<Mutex<Option<(Instant, String)>>>);
+
+impl Local {
+    /// All readers share one connection to the daemon. Those who waited for it get the same answer.
+    async fn read(&self, console: Arc<Console>) -> String {
+        let asked = Instant::now();
+        let mut last = Arc::clone(&self.0).lock_owned().await;
+        if let Some((_, text)) = last.as_ref().filter(|(at, _)| *at > asked) {
+            return text.clone();
+        }
+        let read = tokio::task::spawn_blocking(move || {
+            let text = read_as(&console, READER);
+            last.insert((Instant::now(), text)).1.clone()
+        });
+        read.await.unwrap_or_else(|_| text(None))
+    }
+}
+
+fn read_as(console: &Console, user: &str) -> String {
+    text(console.connect(user, TIMEOUT).and_then(|mut client| client.status()).ok().as_ref())
+}
+
 pub(crate) async fn metrics(
     State(console): State<Arc<Console>>,
     ConnectInfo(address): ConnectInfo<SocketAddr>,
     user: Option<User>,
 ) -> Result<Response, Refused> {
-    let is_near = address.ip().to_canonical().is_loopback();
-    let reader = match user {
-        Some(user) => user.name,
-        None if is_near => READER.to_owned(),
-        None => {
-            let text = "Metrics are for this host and for who is logged in";
-            return Err(Refused::new(StatusCode::UNAUTHORIZED, "log-in", text));
+    let local = console.local_metrics.as_ref().filter(|_| address.ip().to_canonical().is_loopback());
+    let text = match (user, local) {
+        (Some(user), _) => {
+            let name = user.name.clone();
+            console.block(&user, move |console| Ok(read_as(console, &name))).await?
+        }
+        (None, Some(local)) => local.read(Arc::clone(&console)).await,
+        (None, None) => {
+            return Err(Refused::new(StatusCode::UNAUTHORIZED, "log-in", "Log in to read the metrics"));
         }
     };
-    let asked = tokio::task::spawn_blocking(move || console.connect(&reader, TIMEOUT)?.status()).await;
-    let status = asked.ok().and_then(Result::ok);
-    let text = text(status.as_ref());
     Ok(([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text).into_response())
 }
 

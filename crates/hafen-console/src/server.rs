@@ -1,6 +1,5 @@
-//! The server: connections with limits, and what all answers have in common.
+//! The server, and what all answers have in common.
 
-use std::collections::HashMap;
 use std::convert::Infallible;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -8,54 +7,49 @@ use std::time::{Duration, Instant};
 
 use axum::Router;
 use axum::body::Body;
-use axum::extract::{ConnectInfo, DefaultBodyLimit, Request};
+use axum::extract::{DefaultBodyLimit, Request};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use hafen_client::{Client, ClientError};
 use hafen_operations::{Cluster, Failure};
 use hafen_protocol::client::{Reply, Request as Asked};
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
-use hyper_util::server::conn::auto;
-use hyper_util::service::TowerToHyperService;
 use rustls::ServerConfig;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpListener, TcpStream, UnixStream};
-use tokio::sync::{Notify, Semaphore};
+use tokio::net::{TcpListener, UnixStream};
+use tokio::sync::Semaphore;
 use tokio_rustls::TlsAcceptor;
 use tower_http::compression::CompressionLayer;
 
 use crate::access::{User, same_origin};
 use crate::answers::Refused;
-use crate::attempts::{Attempts, network};
+use crate::attempts::Attempts;
 use crate::body::read_to_the_end;
+use crate::connections::accept;
 use crate::door::Door;
 use crate::guard::Handover;
 use crate::jobs::Jobs;
 use crate::live::Live;
 use crate::moves::Moves;
 use crate::sessions::{Sessions, watch_accounts};
+use crate::shares::Shares;
 use crate::{Connect, ConsoleError, Settings, api, assets, locked, metrics};
 
-/// So many connections at a time.
-const CONNECTIONS_MAXIMUM: usize = 1_000;
-/// So many of them may come from one address.
-const CONNECTIONS_OF_ADDRESS_MAXIMUM: usize = 200;
 /// So long what the daemon is called is not asked again.
 const NAME_KEPT: Duration = Duration::from_secs(3);
 /// No request has a larger body, in bytes.
 const BODY_BYTES_MAXIMUM: usize = 256 << 10;
-/// A connection that has not said what it wants within this is closed.
-const HEAD_TIMEOUT: Duration = Duration::from_secs(15);
-const HEAD_BYTES_MAXIMUM: usize = 32 << 10;
 /// An answer that takes longer is given up.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the daemon may take.
 pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 /// So many questions are worked on at a time, and others wait that long.
 const WORK_MAXIMUM: usize = 8;
+/// One user gets no more of them. Work goes on when its request has timed out.
+const WORK_OF_USER_MAXIMUM: usize = 6;
+/// Open VM consoles of one user. Each takes one of the 32 connections that the daemon gives to this server.
+const SCREENS_OF_USER_MAXIMUM: usize = 12;
 const WORK_WAIT: Duration = Duration::from_secs(10);
 
 /// Scripts, styles and all else come from here alone, and no other page may frame these.
@@ -74,6 +68,10 @@ pub(crate) struct Console {
     sessions: Mutex<Sessions>,
     attempts: Mutex<Attempts>,
     work: Arc<Semaphore>,
+    work_shares: Shares,
+    pub(crate) screen_shares: Shares,
+    /// Nothing where metrics always need a log-in.
+    pub(crate) local_metrics: Option<metrics::Local>,
     fingerprint: Option<String>,
     others: Vec<(String, String)>,
     moves: Moves,
@@ -92,6 +90,9 @@ impl Console {
             sessions: Mutex::default(),
             attempts: Mutex::default(),
             work: Arc::new(Semaphore::new(WORK_MAXIMUM)),
+            work_shares: Shares::of(WORK_OF_USER_MAXIMUM),
+            screen_shares: Shares::of(SCREENS_OF_USER_MAXIMUM),
+            local_metrics: (!settings.private_metrics).then(metrics::Local::default),
             fingerprint,
             moves: Moves::default(),
             jobs: Jobs::default(),
@@ -171,7 +172,7 @@ impl Console {
         act: impl FnOnce(&mut Cluster) -> Result<T, Refused> + Send + 'static,
     ) -> Result<T, Refused> {
         let user = user.clone();
-        self.block(move |console| {
+        self.block(&user.clone(), move |console| {
             let client = console.connect(&user.name, ANSWER_TIMEOUT).map_err(Failure::from)?;
             act(&mut Cluster::of_daemon(client).by(user.origin())).inspect_err(|refused| {
                 if refused.status == StatusCode::FORBIDDEN {
@@ -185,11 +186,15 @@ impl Console {
     /// Does something that blocks, on one of a few threads.
     pub(crate) async fn block<T: Send + 'static>(
         self: &Arc<Self>,
+        user: &User,
         act: impl FnOnce(&Self) -> Result<T, Refused> + Send + 'static,
     ) -> Result<T, Refused> {
         let busy = || Refused::new(StatusCode::SERVICE_UNAVAILABLE, "busy", "The console is busy: try again");
-        let place = tokio::time::timeout(WORK_WAIT, Arc::clone(&self.work).acquire_owned()).await;
-        let place = place.map_err(|_| busy())?.map_err(|_| busy())?;
+        let place = async {
+            let share = self.work_shares.of_user(&user.name).acquire_owned().await.ok()?;
+            Some((share, Arc::clone(&self.work).acquire_owned().await.ok()?))
+        };
+        let place = tokio::time::timeout(WORK_WAIT, place).await.ok().flatten().ok_or_else(busy)?;
         let console = Arc::clone(self);
         let done = tokio::task::spawn_blocking(move || {
             let _place = place;
@@ -346,103 +351,6 @@ async fn with_headers(request: Request, next: Next) -> Response {
     }
     headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
     response
-}
-
-/// How many connections come from each address.
-#[derive(Clone, Default)]
-struct Addresses(Arc<Mutex<HashMap<IpAddr, usize>>>);
-
-/// A connection from an address, as long as it lasts.
-struct Visit(Addresses, IpAddr);
-
-impl Addresses {
-    /// One more; nothing where there are too many.
-    fn visit(&self, address: IpAddr) -> Option<Visit> {
-        let mut all = locked(&self.0);
-        let count = all.entry(address).or_default();
-        (*count < CONNECTIONS_OF_ADDRESS_MAXIMUM).then(|| {
-            *count += 1;
-            Visit(self.clone(), address)
-        })
-    }
-}
-
-impl Drop for Visit {
-    fn drop(&mut self) {
-        let mut all = locked(&self.0.0);
-        if let Some(count) = all.get_mut(&self.1) {
-            *count -= 1;
-            if *count == 0 {
-                all.remove(&self.1);
-            }
-        }
-    }
-}
-
-async fn accept(
-    listener: TcpListener,
-    acceptor: Option<TlsAcceptor>,
-    router: Router,
-) -> Result<Infallible, ConsoleError> {
-    let places = Arc::new(Semaphore::new(CONNECTIONS_MAXIMUM));
-    let addresses = Addresses::default();
-    loop {
-        let closed =
-            |_| ConsoleError::System { what: "the console ends", reason: std::io::ErrorKind::Other.into() };
-        let place = Arc::clone(&places).acquire_owned().await.map_err(closed)?;
-        let Ok((stream, address)) = listener.accept().await else {
-            // Too many open files, for one: that passes.
-            tokio::time::sleep(Duration::from_millis(100)).await;
-            continue;
-        };
-        let Some(visit) = addresses.visit(network(address.ip())) else { continue };
-        let (acceptor, router) = (acceptor.clone(), router.clone());
-        tokio::spawn(async move {
-            let _places = (place, visit);
-            connected(stream, address, acceptor, router).await;
-        });
-    }
-}
-
-async fn connected(stream: TcpStream, address: SocketAddr, acceptor: Option<TlsAcceptor>, router: Router) {
-    let _ = stream.set_nodelay(true);
-    match acceptor {
-        None => speak(stream, address, router).await,
-        Some(acceptor) => {
-            let greeted = tokio::time::timeout(HEAD_TIMEOUT, acceptor.accept(stream)).await;
-            if let Ok(Ok(stream)) = greeted {
-                speak(stream, address, router).await;
-            }
-        }
-    }
-}
-
-async fn speak(
-    stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    address: SocketAddr,
-    router: Router,
-) {
-    let asked = Arc::new(Notify::new());
-    let notifies = Arc::clone(&asked);
-    let arrived = middleware::map_request(move |mut request: Request| {
-        notifies.notify_one();
-        request.extensions_mut().insert(ConnectInfo(address));
-        std::future::ready(request)
-    });
-    // A layer on the router itself would copy every route for each connection.
-    let service = TowerToHyperService::new(Router::new().fallback_service(router).layer(arrived));
-    let mut server = auto::Builder::new(TokioExecutor::new());
-    server
-        .http1()
-        .timer(TokioTimer::new())
-        .header_read_timeout(HEAD_TIMEOUT)
-        .max_buf_size(HEAD_BYTES_MAXIMUM);
-    server.http2().timer(TokioTimer::new()).keep_alive_interval(HEAD_TIMEOUT).max_header_list_size(32 << 10);
-    tokio::select! {
-        _ = server.serve_connection_with_upgrades(TokioIo::new(stream), service) => {}
-        // The timeouts above only start once the first bytes have shown the HTTP version.
-        Err(_) = tokio::time::timeout(HEAD_TIMEOUT, asked.notified()) => {}
-    }
 }
 
 /// A file of the console itself.

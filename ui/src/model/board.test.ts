@@ -46,7 +46,7 @@ test('hosts keep their order, and what is lost stays where it was', () => {
   expect(first?.rows.map((row) => row.name)).toEqual(['mail', 'wiki']);
   expect(first?.freeMib).toBe(1024);
   expect(lost?.isLost).toBe(true);
-  expect(lost?.rows[0]?.shown).toEqual({ mark: 'wait', word: 'may still run, will start on host10' });
+  expect(lost?.rows[0]?.shown).toEqual({ mark: 'wait', word: 'may still run, will start on host10', mayRun: true });
   expect(last?.coming).toMatchObject([{ name: 'build', isPlanned: false }]);
 });
 

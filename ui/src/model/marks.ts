@@ -8,6 +8,8 @@ export type Mark =
 export interface Shown {
   mark: Mark;
   word: string;
+  /** It is on a lost host that is not proven off. */
+  mayRun?: true;
 }
 
 const OF_CONDITION: Record<Condition, Mark> = {
@@ -34,7 +36,8 @@ const DOING: Record<string, string> = {
 export function machineState(machine: Machine, lost: ReadonlySet<string>, isAtWork = false): Shown {
   const { condition, state, hosts, next_host: next } = machine;
   // On a lost host it is not down before that host is proven off.
-  if (next) return { mark: 'wait', word: `${hosts.length ? 'may still run' : 'down'}, will start on ${next}` };
+  if (next && hosts.length) return { mark: 'wait', word: `may still run, will start on ${next}`, mayRun: true };
+  if (next) return { mark: 'wait', word: `down, will start on ${next}` };
   if (state === 'unknown') return { mark: 'unknown', word: 'not known' };
   if (condition === 'busy') return { mark: 'work', word: DOING[state] ?? state };
   if (condition === 'idle') return { mark: 'off', word: 'stopped' };
@@ -44,11 +47,13 @@ export function machineState(machine: Machine, lost: ReadonlySet<string>, isAtWo
       word: condition === 'warn' ? (machine.state === 'running' ? 'runs, look at it' : machine.state) : '',
     };
   if (hosts.length === 0 && isAtWork) return { mark: 'wait', word: 'down' };
-  if (hosts.length === 0 || hosts.every((host) => lost.has(host))) return { mark: 'bad', word: 'down, will not start' };
+  if (hosts.length === 0) return { mark: 'bad', word: 'down, will not start' };
+  if (hosts.every((host) => lost.has(host)))
+    return { mark: 'bad', word: 'may still run, will not start elsewhere', mayRun: true };
   return { mark: 'bad', word: state === 'running' ? 'failed' : state };
 }
 
-/** Whether a machine that should run does not. Of one on a host that nobody hears, that is not known. */
+/** Whether a machine that should run is down or on a lost host. A host without quorum cannot tell. */
 export function isDown({ mark }: Shown): boolean {
   return mark === 'bad' || mark === 'wait';
 }

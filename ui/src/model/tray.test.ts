@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { EMPTY, add, opposite, read } from './tray';
+import { add, EMPTY, older, opposite, read } from './tray';
 import type { Proposal } from './types';
 
 const move = (host: string): Proposal => ({ change: 'move', resource: 'wiki', host });
@@ -30,4 +30,12 @@ test('what was kept is read, and nothing else', () => {
   for (const text of [null, '', '{', 'null', '[1]', '{"proposals":[null]}', '{"proposals":5}']) {
     expect(read(text)).toEqual(EMPTY);
   }
+});
+
+test('changes are compared with the oldest version that one of them began with', () => {
+  expect([older('0.9.0', '0.10.0'), older('0.10.0', '0.9.0'), older(null, '0.3.0')]).toEqual([
+    '0.9.0',
+    '0.9.0',
+    '0.3.0',
+  ]);
 });

@@ -82,6 +82,11 @@ export interface Draft {
 
 export const EMPTY: Draft = { proposals: [], since: null, settled: [] };
 
+/** The earlier of two versions of the configuration. */
+export function older(one: string | null, other: string): string {
+  return one !== null && one.localeCompare(other, 'en', { numeric: true }) < 0 ? one : other;
+}
+
 /** What is kept of a draft, or given to another host: all but its secrets. */
 export function written(draft: Draft): string {
   const proposals = draft.proposals.map((one) => ('text' in one ? { ...one, text: withoutSecrets(one.text) } : one));

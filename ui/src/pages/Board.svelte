@@ -8,6 +8,7 @@
   import { columns, headline, isLarge, onNoHost } from '../model/board';
   import { clock } from '../model/format';
   import { isDown } from '../model/marks';
+  import { WithoutMoves } from '../model/problem';
   import { folded } from '../model/past';
   import { remoteNodes } from '../model/remotes';
   import { route, toBoard, toMove, toResource, type Look } from '../model/route';
@@ -93,6 +94,8 @@
     return under?.closest<HTMLElement>('.host')?.dataset['host'] ?? null;
   }
 
+  const withoutMoves = new WithoutMoves();
+
   function onDown(event: PointerEvent): void {
     const target = event.target as Element;
     const row = target.closest<HTMLElement>('[data-kind=machine]');
@@ -177,7 +180,7 @@
     </nav>
   {/if}
 </div>
-<Wrong problems={view.problems as Problem[]} />
+<Wrong problems={withoutMoves.filter(view.problems as Problem[], !!view.about.waiting_for, cluster.now)} />
 
 {#if look.isList && !moving.name}
   <List {view} {look} {change} />

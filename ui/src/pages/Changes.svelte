@@ -40,7 +40,7 @@
 
   const head = $derived.by(() => {
     if (desk.applied) return 'Applied';
-    if (desk.conflicts.length) return 'Not applied: somebody else changed the same thing';
+    if (desk.conflicts.length) return 'Not applied: the same thing was changed meanwhile';
     if (proposals.length === 0) return 'There are no changes';
     return `${proposals.length === 1 ? 'One change' : `${proposals.length} changes`}, not applied yet`;
   });

@@ -7,7 +7,7 @@
   import { lostHosts } from '../model/board';
   import { age, memory } from '../model/format';
   import { parse } from '../model/language';
-  import { machineState, markOf, type Mark as Kind } from '../model/marks';
+  import { machineState, markOf, type Mark as Kind, type Shown } from '../model/marks';
   import { isBound } from '../model/menu';
   import { cloneOf, configured, deciding, namesInEvents } from '../model/resources';
   import { toConsole, toEdit, toFence, toGuest, toMove, toResource } from '../model/route';
@@ -23,7 +23,7 @@
 
   const machine = $derived(view.machines[name]);
   const resource = $derived(view.resources[name]);
-  const shown = $derived(
+  const shown = $derived<Shown>(
     machine
       ? machineState(machine, lostHosts(view), !!view.about.waiting_for)
       : { mark: resource ? markOf(resource.condition) : ('unknown' as Kind), word: resource?.state ?? '' },
@@ -74,6 +74,7 @@
   const head = $derived.by(() => {
     if (!machine && !resource) return `There is no ${name}`;
     if (isUnknown) return `${view.about.host} cannot tell whether ${name} runs`;
+    if (shown.mayRun) return `${name} may still run on ${places.join(', ')}`;
     if (isComing) return `${name} is starting`;
     if (isDown) return `${name} is ${resource && resource.kind !== 'primitive' && places.length ? 'partly ' : ''}down`;
     if (places.length === 0) return `${name} does not run`;
@@ -84,7 +85,7 @@
     if (host.runs_here) return { mark: isDown ? 'wait' : 'run', word: isDown ? 'ran here' : 'runs here' };
     if (host.unavailable) return { mark: 'no', word: 'not now' };
     if (host.chosen) return { mark: 'next', word: 'will start' };
-    return host.score?.startsWith('-') ? { mark: 'no', word: 'may not' } : { mark: 'yes', word: 'may' };
+    return host.score === '-INFINITY' ? { mark: 'no', word: 'may not' } : { mark: 'yes', word: 'may' };
   }
 
   function reason(host: Standing): string {

@@ -3,11 +3,12 @@
 
   import { desk } from '../desk.svelte';
 
-  let { label, class: name, children }: { label: string; class: string; children: Snippet } = $props();
+  type Props = { label: string; class: string; children: Snippet; onclose?: () => void };
+  let { label, class: name, children, onclose = () => (desk.dialog = null) }: Props = $props();
   let dialog: HTMLDialogElement;
   $effect(() => dialog.showModal());
 </script>
 
-<dialog bind:this={dialog} class={name} aria-label={label} onclose={() => (desk.dialog = null)}>
+<dialog bind:this={dialog} class={name} aria-label={label} {onclose}>
   {@render children()}
 </dialog>

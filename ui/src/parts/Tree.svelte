@@ -50,7 +50,7 @@
           aria-current={current === row.name ? 'page' : undefined}
         >
           <Mark mark={row.shown.mark} label={row.shown.word || 'runs'} /><span>{row.name}</span>
-          {#if isDown(row.shown)}<em>down</em>{/if}
+          {#if isDown(row.shown)}<em>{row.shown.mayRun ? 'unknown' : 'down'}</em>{/if}
         </a>
       </li>
     {/each}

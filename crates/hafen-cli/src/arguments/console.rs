@@ -21,6 +21,9 @@ pub(crate) struct ConsoleOptions {
     /// Its private key in PEM
     #[arg(long, value_name = "FILE", requires = "certificate")]
     pub(crate) key: Option<PathBuf>,
+    /// Require a log-in for /metrics from loopback too. Without this, every local user and proxy can read the state of all resources
+    #[arg(long)]
+    pub(crate) private_metrics: bool,
     /// For labs: a file with a user and a password in each line, in place of the users of this host
     #[arg(long, value_name = "FILE")]
     pub(crate) accounts: Option<PathBuf>,

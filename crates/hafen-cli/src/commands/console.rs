@@ -33,8 +33,14 @@ pub(super) fn run(options: ConsoleOptions, connection: &Connection) -> anyhow::R
     // The hosts of a lab are not those of this machine's corosync.conf.
     let others =
         if options.others.is_empty() && connection.host.is_none() { others() } else { options.others };
-    let settings =
-        Settings { connect, listen: options.listen, certificate, accounts: options.accounts, others };
+    let settings = Settings {
+        connect,
+        listen: options.listen,
+        certificate,
+        accounts: options.accounts,
+        others,
+        private_metrics: options.private_metrics,
+    };
     if is_served_here {
         match Server::bind(settings)?.run()? {}
     }
@@ -120,6 +126,7 @@ pub(super) fn of_demo(layout: &Layout) -> anyhow::Result<String> {
             certificate: None,
             accounts: Some(accounts.clone()),
             others: others.clone(),
+            private_metrics: false,
         })?;
         first.get_or_insert_with(|| server.url());
         std::thread::spawn(move || server.run().map(drop));

@@ -200,9 +200,9 @@ fn of_parameter(parameter: Parameter) -> Field {
 #[utoipa::path(get, path = "/api/v1/agents", responses((status = 200, body = Vocabulary)))]
 pub(crate) async fn vocabulary(
     State(console): State<Arc<Console>>,
-    _user: User,
+    user: User,
 ) -> Result<Json<Vocabulary>, Refused> {
-    let agents = console.block(|_| Ok(editors::agents().into_iter().collect())).await?;
+    let agents = console.block(&user, |_| Ok(editors::agents().into_iter().collect())).await?;
     let [cluster, resource] = [catalogue::CLUSTER, catalogue::PRIMITIVE].map(|all| all.iter().map(of_option));
     let (cluster, resource) =
         (cluster.chain(OWN_OPTIONS.iter().filter_map(of_own_option)).collect(), resource.collect());
@@ -214,13 +214,13 @@ pub(crate) async fn vocabulary(
     responses((status = 200, body = Agent), (status = 404, body = Refused)))]
 pub(crate) async fn agent(
     State(console): State<Arc<Console>>,
-    _user: User,
+    user: User,
     Path(name): Path<String>,
 ) -> Result<Json<Agent>, Refused> {
     let unknown = |why: String| Refused::new(StatusCode::NOT_FOUND, "not-found", why);
     let name = name.parse::<AgentName>().map_err(|error| unknown(error.to_string()))?;
     let of_devices = if name.class == AgentClass::Stonith { catalogue::FENCING } else { &[] };
-    let metadata = console.block(move |_| editors::describe(&name).map_err(unknown)).await?;
+    let metadata = console.block(&user, move |_| editors::describe(&name).map_err(unknown)).await?;
     let mut parameters: Vec<Field> = Vec::new();
     for field in metadata.parameters.into_iter().map(of_parameter).chain(of_devices.iter().map(of_option)) {
         // Some agents list a parameter twice.

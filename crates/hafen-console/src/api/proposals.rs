@@ -1,5 +1,6 @@
 //! Changes that somebody has in mind: what they lead to, and making them.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -8,6 +9,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use hafen_cib::acl;
 use hafen_operations::{Cluster, Considered, Failure, Obstacle, PROPOSALS_MAXIMUM, Proposal, Stranded};
+use hafen_vm::virtual_machines;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -100,7 +102,7 @@ pub(crate) fn considered(cluster: &mut Cluster, proposed: &Proposed) -> Result<C
             Obstacle::Proposal(place, failure) => Refused { proposal: Some(place), ..Refused::from(failure) },
             Obstacle::Failed(failure) => failure.into(),
             Obstacle::Conflict(disputed) => {
-                let text = "Somebody else has changed the same meanwhile";
+                let text = "The same was changed meanwhile";
                 let refused = Refused::new(StatusCode::CONFLICT, "conflict", text);
                 Refused { conflicts: disputed.into_iter().map(Into::into).collect(), ..refused }
             }
@@ -108,19 +110,38 @@ pub(crate) fn considered(cluster: &mut Cluster, proposed: &Proposed) -> Result<C
     })
 }
 
-/// The outcome, with what the user's rights mean for it.
-fn outcome_for(name: &str, considered: &Considered, proposed: &Proposed) -> Outcome {
+/// An error for each VM that the changes make larger than any host.
+fn too_large(cluster: &mut Cluster, Considered { before, after, .. }: &Considered) -> Vec<String> {
+    let sizes = |cib| -> BTreeSet<(String, u64)> {
+        virtual_machines(cib).into_iter().filter_map(|vm| Some((vm.id, vm.definition?.memory_mib))).collect()
+    };
+    let changed = &sizes(after) - &sizes(before);
+    let status = (!changed.is_empty()).then(|| cluster.running().ok()?.status().ok()).flatten();
+    let sizes =
+        status.and_then(|status| status.hosts.iter().map(|host| host.memory_mib).collect::<Option<Vec<_>>>());
+    let Some(largest) = sizes.into_iter().flatten().max() else { return Vec::new() };
+    let over = changed.into_iter().filter(|(_, mib)| *mib > largest);
+    over.map(|(vm, mib)| format!("{vm} would have {mib} MiB of memory, and the largest host has {largest}"))
+        .collect()
+}
+
+/// The outcome, with what the hosts' sizes and the user's rights mean for it.
+fn outcome_for(cluster: &mut Cluster, name: &str, considered: &Considered, proposed: &Proposed) -> Outcome {
     let mut outcome = Outcome::of(considered, &proposed.proposals);
+    let mut errors = too_large(cluster, considered);
     if [&considered.before, &considered.after].iter().any(|cib| cib.property_boolean("enable-acl")) {
         let groups = said("id", &["-Gn", "--", name]).split_whitespace().map(str::to_owned).collect();
         let user = acl::User { name: name.to_owned(), groups };
         outcome.denied = considered.denied_to(&user);
         if considered.locks_out(&user) {
-            outcome.errors.push(format!(
+            errors.push(format!(
                 "{name}, you could not take this back. First give yourself a role that may change everything"
             ));
-            outcome.seen = fingerprint(&(&outcome.seen, &outcome.errors));
         }
+    }
+    if !errors.is_empty() {
+        outcome.errors.extend(errors);
+        outcome.seen = fingerprint(&(&outcome.seen, &outcome.errors));
     }
     outcome
 }
@@ -134,8 +155,10 @@ pub(crate) async fn consider(
     Json(proposed): Json<Proposed>,
 ) -> Result<Json<Outcome>, Refused> {
     let name = user.name.clone();
-    let outcome = console
-        .work(&user, move |cluster| Ok(outcome_for(&name, &considered(cluster, &proposed)?, &proposed)));
+    let outcome = console.work(&user, move |cluster| {
+        let considered = considered(cluster, &proposed)?;
+        Ok(outcome_for(cluster, &name, &considered, &proposed))
+    });
     outcome.await.map(Json)
 }
 
@@ -163,7 +186,7 @@ pub(crate) async fn apply(
     let applied = console.work(&user, move |cluster| {
         for _ in 0..ATTEMPTS {
             let considered = considered(cluster, &proposed)?;
-            let outcome = agreed(&proposed, outcome_for(&who.name, &considered, &proposed))?;
+            let outcome = agreed(&proposed, outcome_for(cluster, &who.name, &considered, &proposed))?;
             if began.elapsed() > APPLIED_WITHIN {
                 let text = "It took too long to find out what this leads to. Nothing was changed: try fewer changes at a time";
                 return Err(Refused::new(StatusCode::GATEWAY_TIMEOUT, "too-slow", text));

@@ -56,11 +56,14 @@ pub(crate) async fn console(
     let token = token(&headers).unwrap_or_default().to_owned();
     upgrade.max_message_size(MESSAGE_BYTES_MAXIMUM).on_upgrade(async move |mut socket| {
         let (by, name) = (user.name.clone(), resource.clone());
-        let opened = console.block(move |console| {
-            open(console, &by, &name, kind).map_err(|error| Failure::from(error).into())
+        let share = console.screen_shares.of_user(&user.name).try_acquire_owned();
+        let opened = console.block(&user, move |console| {
+            let text = "You have too many VM consoles open on this host. Close one";
+            let share = share.map_err(|_| Refused::new(StatusCode::TOO_MANY_REQUESTS, "busy", text))?;
+            Ok((open(console, &by, &name, kind).map_err(Failure::from)?, share))
         });
         let reason = match opened.await {
-            Ok(stream) => {
+            Ok((stream, _share)) => {
                 user.note(format_args!("uses the {} console of {resource}", kind.name()));
                 carry(&console, &token, &mut socket, stream).await
             }

@@ -101,12 +101,20 @@ fn is_own(cluster: &mut Cluster, host: &str) -> Result<bool, Failure> {
 fn happenings(events: &[Event]) -> Vec<Happening> {
     let mut stories: BTreeMap<u64, u64> = BTreeMap::new();
     let (mut told, mut losses) = (Vec::new(), BTreeSet::new());
+    let mut unplanned = None;
     for event in events {
         // Of several causes, the loss of a host matters most, and then the last one.
         let causes = event.causes.iter().filter_map(|cause| stories.get(cause)).copied();
-        let story = causes.max_by_key(|story| losses.contains(story)).unwrap_or(event.number);
-        if event.kind == "host-lost" {
-            losses.insert(story);
+        let mut story = causes.max_by_key(|story| losses.contains(story)).unwrap_or(event.number);
+        match event.kind.as_str() {
+            "host-lost" => {
+                losses.insert(story);
+                unplanned = Some(story);
+            }
+            // The first plan of a new coordinator names only its oldest causes.
+            "plan" => story = unplanned.take().unwrap_or(story),
+            "settled" => unplanned = None,
+            _ => {}
         }
         // A change of the view says nothing by itself.
         if event.kind != "view" {
@@ -248,24 +256,43 @@ pub(crate) async fn plan(
 mod tests {
     use super::*;
 
-    #[test]
-    fn what_follows_a_lost_host_is_one_story() {
-        let all = [
-            ("view", vec![]),
-            ("host-lost", vec![1]),
-            ("plan", vec![1, 2]),
-            ("change", vec![]),
-            ("execute", vec![3]),
-            ("result", vec![5]),
-            ("plan", vec![6, 4]),
-        ];
-        let event = |((kind, causes), number): ((&str, Vec<u64>), u64)| Event {
+    fn stories(all: &[(&str, &[u64])]) -> Vec<u64> {
+        let event = |(&(kind, causes), number): (&(&str, &[u64]), u64)| Event {
             number,
             kind: kind.into(),
-            causes,
+            causes: causes.to_vec(),
             ..Event::default()
         };
-        let events: Vec<Event> = all.into_iter().zip(1..).map(event).collect();
-        assert_eq!(happenings(&events).iter().map(|one| one.story).collect::<Vec<_>>(), [2, 2, 4, 2, 2]);
+        let events: Vec<Event> = all.iter().zip(1..).map(event).collect();
+        happenings(&events).iter().map(|one| one.story).collect()
+    }
+
+    #[test]
+    fn what_follows_a_lost_host_is_one_story() {
+        let found = stories(&[
+            ("view", &[]),
+            ("host-lost", &[1]),
+            ("plan", &[1, 2]),
+            ("change", &[]),
+            ("execute", &[3]),
+            ("result", &[5]),
+            ("plan", &[6, 4]),
+        ]);
+        assert_eq!(found, [2, 2, 4, 2, 2]);
+    }
+
+    #[test]
+    fn the_plan_of_a_new_coordinator_follows_from_the_loss_of_the_old_one() {
+        let found = stories(&[
+            ("change", &[]),
+            ("view", &[]),
+            ("host-lost", &[2]),
+            ("plan", &[1]),
+            ("execute", &[4]),
+            ("result", &[5]),
+        ]);
+        assert_eq!(found, [1, 3, 3, 3]);
+        let found = stories(&[("host-lost", &[]), ("settled", &[]), ("change", &[]), ("plan", &[3])]);
+        assert_eq!(found, [1, 3, 3], "another coordinator has dealt with that loss");
     }
 }

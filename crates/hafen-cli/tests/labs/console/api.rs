@@ -102,6 +102,40 @@ fn events(
 }
 
 #[test]
+fn a_preview_names_an_edit_in_another_tab_and_a_vm_that_fits_nowhere() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, hosts(1));
+    settled(&lab);
+    let edit = |value: u8| {
+        let text = format!("primitive web ocf:pacemaker:Dummy params fake={value}");
+        json!({ "change": "configure", "text": text, "replaces": ["web"] })
+    };
+    hafen(&lab, "crm configure primitive web ocf:pacemaker:Dummy");
+    let console = Console::start(&lab, "host1");
+    let session = console.session();
+    let [since, _] = [1, 2].map(|value| {
+        settled(&lab);
+        eventually("the changes are on record", || hafen(&lab, "config history").contains("primitive web"));
+        let applied = apply(&console, &session, &edit(value));
+        parsed(&applied)["version"].as_str().unwrap_or_else(|| panic!("{applied:?}")).to_owned()
+    });
+    let preview = |change: Value| {
+        let body = json!({ "proposals": [change], "since": since });
+        console.ask(&session, "POST /api/v1/proposals/consider", &body.to_string())
+    };
+    let refused = preview(edit(3));
+    assert_eq!(parsed(&refused)["conflicts"][0]["id"], "web", "{refused:?}");
+    assert_eq!(preview(json!({ "change": "stop", "resource": "web" })).status, 200, "it overwrites nothing");
+
+    let huge = json!({ "change": "configure", "text": "primitive vm ocf:hafen:qemu params kernel=/k memory=16000000" });
+    let errors = parsed(&preview(huge))["errors"].to_string();
+    assert!(errors.contains("the largest host has"), "{errors}");
+}
+
+#[test]
 fn events_resume_and_metrics_need_no_quorum() {
     if !can_hold_a_lab() {
         return;

@@ -160,10 +160,29 @@ fn slow_and_oversized_requests_are_cut_off() {
                 assert!(answer.is_empty() || answer.starts_with("HTTP/1.1 4"), "{start:?}: {answer}");
             });
         }
+        scope.spawn(move || {
+            let request = "GET /api/v1/nothing HTTP/1.1\r\nhost: x\r\n\r\n";
+            assert!(
+                send_slowly(console, request, request).is_some(),
+                "a connection without a session stays open"
+            );
+        });
         assert_eq!(ask(console.address, "GET /", &[], "").status, 200, "others are served meanwhile");
     });
     assert_eq!(ask(console.address, "GET /", &[("x", &"x".repeat(100_000))], "").status, 431);
     assert_eq!(ask(console.address, "POST /api/v1/log-in", &[JSON], &" ".repeat(20_000)).status, 413);
+}
+
+#[test]
+fn metrics_can_be_kept_from_local_users() {
+    let folder = tempfile::tempdir().expect("a folder");
+    for (options, status) in [(&[][..], 200), (&["--private-metrics"], 401)] {
+        let console = Console::of(&folder.path().join("accounts"), |command| {
+            command.args(options).env("HAFEN_SOCKET", folder.path().join("none"))
+        });
+        assert_eq!(ask(console.address, "GET /metrics", &[], "").status, status);
+        assert!(console.ask(&console.session(), "GET /metrics", "").body.contains("hafen_up 0"));
+    }
 }
 
 /// Gives a console a memory limit just above what it uses, and sends it unfinished requests until an allocation fails.
