@@ -166,7 +166,7 @@ pub struct CarriedOut {
     pub left: Vec<Failure>,
 }
 
-/// What was changed since a version, as far as that is on record.
+/// The recorded changes since a version.
 enum Others {
     /// The objects, each with whether only this user has changed it.
     Touched(BTreeMap<Conflict, bool>),
@@ -284,7 +284,7 @@ impl Cluster {
     }
 }
 
-/// What was changed since a version. `own` is the origin of this user's changes.
+/// The objects changed since a version. `own` is the origin of this user's changes.
 fn touched_by_others(records: &[ChangeRecord], present: &Cib, since: &str, own: &str) -> Others {
     let mut found = BTreeMap::new();
     let mut after = present.clone();

@@ -137,10 +137,10 @@ pub(super) fn of_cluster(host: &Host) -> Vec<Guest> {
 /// Turns libvirt's autostart off for these guests. Returns a note for each that had it.
 pub(super) fn end_autostart(paths: &Paths, guests: &[Guest]) -> Result<Vec<String>, SetupError> {
     let end = |(name, uri, link): (String, &str, PathBuf)| {
-        // A libvirtd that does not run reads the links when it starts.
+        // First, since virsh can start libvirtd, which then reads the links. A running libvirtd only has to show the change.
+        disk::remove(&link)?;
         let arguments = ["-c", uri, "autostart", "--disable", "--domain", &name];
         let _ = services::output(&paths.at("/usr/bin/virsh"), &arguments, DAEMON_TIMEOUT);
-        disk::remove(&link)?;
         Ok(format!("autostart of {name} is now off: the cluster starts it"))
     };
     guests.iter().filter_map(|guest| guest.autostart(paths)).map(end).collect()
