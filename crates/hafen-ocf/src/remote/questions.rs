@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use hafen_cib::views::{Resource, ResourceKind};
 use hafen_cib::{Cib, Element, PatchError, Patchset, catalogue, options};
 use hafen_client::{Client, ClientError, SOCKET_PATH, SOCKET_VARIABLE};
 use hafen_protocol::HostId;
@@ -114,15 +115,19 @@ fn words(text: &str) -> String {
 /// The attributes that are named after a primitive: `master-db`, `db-bootstrap`, `db_REPL_INFO`.
 struct Names {
     own: String,
-    /// The ids of other primitives that contain its own, such as `drbd-db`.
+    /// The ids of other primitives in clones and bundles that contain its own, such as `drbd-db`. Attributes decide their promotion.
     others: Vec<String>,
 }
 
 impl Names {
     fn of(primitive: &str, cib: &Cib) -> Self {
         let own = words(primitive);
-        let others = cib.primitives().filter(|one| one.id() != primitive).map(|one| words(one.id()));
-        Self { others: others.filter(|other| other.contains(&own)).collect(), own }
+        let has_instances = |one: &Resource<'_>| {
+            let mut family = std::iter::successors(one.parent(), |parent| parent.parent());
+            family.any(|parent| matches!(parent.kind(), ResourceKind::Clone | ResourceKind::Bundle))
+        };
+        let others = cib.primitives().filter(|one| one.id() != primitive).filter(has_instances);
+        Self { others: others.map(|one| words(one.id())).filter(|other| other.contains(&own)).collect(), own }
     }
 
     fn contains(&self, name: &str) -> bool {
@@ -241,7 +246,7 @@ mod tests {
 
     #[test]
     fn a_container_gains_nothing_by_the_id_of_its_primitive() {
-        let other = r#"</bundle><primitive id="drbd-db" class="ocf" provider="linbit" type="drbd"/>"#;
+        let other = r#"</bundle><clone id="c"><primitive id="drbd-db" class="ocf" provider="linbit" type="drbd"/></clone>"#;
         let cib = Cib::parse(&CIB.replace("</bundle>", other)).unwrap();
         for name in ["master-drbd-db", "fail-count-db#start_0", "last-failure-db#start_0", "#health-db"] {
             assert!(!Names::of("db", &cib).contains(name), "{name}");
@@ -251,6 +256,16 @@ mod tests {
         for name in options.chain(["hafen-remote"]) {
             assert!(name.split('-').all(|word| !Names::of(word, &cib).contains(name)), "{name}");
         }
+    }
+
+    #[test]
+    fn a_file_system_named_after_the_database_takes_none_of_its_attributes() {
+        let other =
+            r#"</bundle><primitive id="db-data" class="ocf" provider="heartbeat" type="Filesystem"/>"#;
+        assert!(
+            Names::of("db", &Cib::parse(&CIB.replace("</bundle>", other)).unwrap())
+                .contains("db-data-status")
+        );
     }
 
     #[test]
