@@ -1,4 +1,4 @@
-//! Keeps autostart off for the cluster's VMs after a host was set up. A link can be made, or a VM added, at any time.
+//! Keeps autostart off for the cluster's VMs. A link can be made, or a VM added, at any time.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -6,14 +6,14 @@ use std::path::PathBuf;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::{certificates, guests, here, xen_autostart, xendomains};
+use super::{guests, here, libvirtd, xen_autostart, xendomains};
 use crate::{Host, Paths, SetupError};
 
 const LOOK_INTERVAL: Duration = Duration::from_secs(10);
 /// Unchanged folders are compared with the cluster's VMs again after this time.
 const COMPARE_INTERVAL: Duration = Duration::from_secs(60);
 
-/// What the autostart folders held at the last comparison, and its time.
+/// The files in the autostart folders at the last comparison with the cluster's VMs, and its time.
 #[derive(Default)]
 struct AutostartWatch(Option<(BTreeSet<PathBuf>, Instant)>);
 
@@ -21,8 +21,8 @@ impl AutostartWatch {
     /// Turns autostart off where that is due. Returns notes for the log.
     fn look(&mut self, host: &Host) -> Result<Vec<String>, SetupError> {
         let paths = &host.paths;
-        // A host that was not set up is left as it is.
-        let has_libvirt = certificates::are_installed(paths);
+        let has_libvirt = libvirtd::is_installed(paths);
+        // The settings of xendomains are not changed before the host was set up.
         let has_xen = xendomains::is_installed(paths) && !xendomains::is_armed(host)?;
         let of_libvirt = guests::AUTOSTART.iter().filter(|_| has_libvirt).map(|(_, folder)| paths.at(folder));
         let folders = of_libvirt.chain(has_xen.then(|| xen_autostart::folder(paths)).flatten());
@@ -50,7 +50,7 @@ pub fn keep_autostart_off(paths: &Paths, tell: impl Fn(&str)) -> ! {
     let mut watch = AutostartWatch::default();
     loop {
         thread::sleep(LOOK_INTERVAL);
-        if !xendomains::is_installed(paths) && !certificates::are_installed(paths) {
+        if !xendomains::is_installed(paths) && !libvirtd::is_installed(paths) {
             continue;
         }
         match Host::this(paths.clone()).and_then(|host| watch.look(&host)) {

@@ -136,12 +136,38 @@ pub(super) fn of_cluster(host: &Host) -> Vec<Guest> {
 
 /// Turns libvirt's autostart off for these guests. Returns a note for each that had it.
 pub(super) fn end_autostart(paths: &Paths, guests: &[Guest]) -> Result<Vec<String>, SetupError> {
-    let end = |(name, uri, link): (String, &str, PathBuf)| {
-        // First, since virsh can start libvirtd, which then reads the links. A running libvirtd only has to show the change.
-        disk::remove(&link)?;
+    let found: Vec<_> = guests.iter().filter_map(|guest| guest.autostart(paths)).collect();
+    // All links go first, since virsh can start libvirtd, which then reads them. A running libvirtd only has to show the change.
+    found.iter().try_for_each(|(_, _, link)| disk::remove(link))?;
+    let end = |(name, uri, _): (String, &str, PathBuf)| {
         let arguments = ["-c", uri, "autostart", "--disable", "--domain", &name];
         let _ = services::output(&paths.at("/usr/bin/virsh"), &arguments, DAEMON_TIMEOUT);
-        Ok(format!("autostart of {name} is now off: the cluster starts it"))
+        format!("autostart of {name} is now off: the cluster starts it")
     };
-    guests.iter().filter_map(|guest| guest.autostart(paths)).map(end).collect()
+    Ok(found.into_iter().map(end).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::{PermissionsExt, symlink};
+
+    use super::*;
+
+    #[test]
+    fn no_link_is_left_when_virsh_first_runs() {
+        let root = tempfile::tempdir().unwrap();
+        let paths = Paths::new(root.path());
+        let (links, virsh, seen) = (paths.at(AUTOSTART[0].1), paths.at("/usr/bin/virsh"), paths.at("/seen"));
+        [&links, &paths.at("/usr/bin")].into_iter().for_each(|folder| fs::create_dir_all(folder).unwrap());
+        fs::write(&virsh, format!("#!/bin/sh\nls {} >>{}\n", links.display(), seen.display())).unwrap();
+        fs::set_permissions(&virsh, fs::Permissions::from_mode(0o755)).unwrap();
+        let guests = ["a", "b"].map(|name| {
+            let file = format!("/{name}.xml");
+            fs::write(paths.at(&file), format!("<domain><name>{name}</name></domain>")).unwrap();
+            symlink(paths.at(&file), links.join(format!("{name}.xml"))).unwrap();
+            Guest { id: name.into(), file, stored: None, is_xl: false, name: None }
+        });
+        assert_eq!(end_autostart(&paths, &guests).unwrap().len(), 2);
+        assert_eq!(fs::read_to_string(seen).unwrap(), "");
+    }
 }

@@ -280,6 +280,17 @@ fn a_host_that_leaves_still_skips_the_files_of_the_clusters_vms() {
 }
 
 #[test]
+fn a_guest_that_libvirt_starts_at_boot_is_an_error() {
+    let stage = with_libvirt(1);
+    stage.write(1, "/vm", "<domain><name>web</name></domain>");
+    let folder = stage.host(1).paths.at("/etc/libvirt/qemu/autostart");
+    fs::create_dir_all(&folder).unwrap();
+    symlink("../web.xml", folder.join("web.xml")).unwrap();
+    let report = surveyed(&stage, cib("hafen", "libvirt", ""));
+    assert!(report.contains("Error host1 has autostart on for vm"), "{report}");
+}
+
+#[test]
 fn a_guest_that_xendomains_starts_at_boot_is_an_error() {
     for (setting, file, name, is_found) in [
         ("", "/etc/xen/auto/10-web.bak", "web", true),

@@ -97,8 +97,10 @@ pub(crate) fn is_checked_and_repaired() -> Option<()> {
         stand.run("host2", "virsh list --all --autostart --name") == "vm2"
     });
     stand.run("host1", &format!("virsh 'define {}; autostart vm1'", ours.display()));
-    has(&check(&stand), "host1 has autostart on for vm1");
-    stand.run("host1", "hafen vm setup");
+    until("it is also turned off on a host without Hafen's certificates", || {
+        stand.run("host1", "virsh list --all --autostart --name").is_empty()
+    });
+    stand.run("host1", "virsh autostart vm1 && hafen vm setup");
     assert_eq!(stand.run("host1", "virsh list --all --autostart --name"), "");
     stand.run("host1", "virsh undefine --keep-nvram --keep-tpm vm1");
     has(&check(&stand), "on host2 can run a second copy of vm1");
