@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::io::Read;
 
-use hafen_cib::{Cib, NodeId};
+use hafen_cib::{Cib, Document, NodeId};
 use hafen_vm::{
-    DEFINITION, DEFINITION_BYTES_MAXIMUM, DomainId, append_operations, append_set, format_mib, free_id, pack,
-    unpack,
+    DEFINITION, DEFINITION_BYTES_MAXIMUM, DomainId, XlConfig, append_operations, append_set, format_mib,
+    free_id, pack, unpack,
 };
 use serde::{Deserialize, Serialize};
 
@@ -230,6 +230,25 @@ impl Guest {
                 XEN_MIGRATION_SECONDS.max(self.sizes.max_memory_mib / XEN_MIGRATION_MIB_PER_SECOND)
             ),
         }
+    }
+
+    /// Whether it is a Xen HVM guest that starts below its maximum memory. Xen crashes it once it uses more, unless it has that driver.
+    pub fn needs_balloon_driver(&self) -> bool {
+        let is_hvm = || match self.hypervisor {
+            Hypervisor::Kvm => false,
+            Hypervisor::LibvirtXen => Document::parse(&self.text).is_ok_and(|domain| {
+                domain
+                    .root()
+                    .child("os")
+                    .and_then(|os| os.child("type"))
+                    .is_some_and(|kind| kind.text().trim() == "hvm")
+            }),
+            Hypervisor::Xl => {
+                let config = XlConfig::parse(&self.text);
+                config.value("type").or(config.value("builder")) == Some("hvm")
+            }
+        };
+        self.sizes.memory_mib < self.sizes.max_memory_mib && is_hvm()
     }
 
     /// The same with other sizes.

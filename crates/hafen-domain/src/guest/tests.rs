@@ -46,6 +46,22 @@ fn what_ties_a_domain_to_a_host_is_found() {
 }
 
 #[test]
+fn only_a_xen_hvm_guest_below_its_maximum_needs_a_balloon_driver() {
+    let xl = |kind: &str, maximum: u32| format!("name = 'a'\n{kind}\nmemory = 512\nmaxmem = {maximum}\n");
+    for (text, needs) in [
+        (xl("type = 'hvm'", 1024), true),
+        (xl("builder = 'hvm'", 1024), true),
+        (xl("type = 'hvm'", 512), false),
+        (xl("type = 'pv'", 1024), false),
+        (DOMAIN.replace("'kvm'", "'xen'"), true),
+        (DOMAIN.replace("'kvm'", "'xen'").replace(">hvm<", ">xen<"), false),
+        (DOMAIN.to_owned(), false),
+    ] {
+        assert_eq!(guest(&text).needs_balloon_driver(), needs, "{text}");
+    }
+}
+
+#[test]
 fn both_syntaxes_of_xl_are_read_and_changed_in_place() {
     let old = guest(XL);
     assert_eq!(

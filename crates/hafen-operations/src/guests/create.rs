@@ -254,12 +254,6 @@ impl Cluster {
         let identities = identities();
         // A disk whose space is reserved would lose that by a discard.
         let recipe = Recipe { discards: wish.storage.is_thin, ..wish.recipe.clone() };
-        if hypervisor == Hypervisor::Xl
-            && recipe.kernel.is_none()
-            && recipe.sizes.max_memory_mib > recipe.sizes.memory_mib
-        {
-            change.lines.push("  With --max-memory, Xen crashes a system that has no balloon driver, such as Windows Setup.".to_owned());
-        }
         let define =
             |disks: &[_]| recipe.guest(hypervisor, has_hardware, disks, identities).map_err(Failure::Machine);
         let mut fit = change.fit_new(&define(&disks)?, &files)?;

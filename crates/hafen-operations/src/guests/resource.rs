@@ -109,6 +109,11 @@ impl Prepared {
                 most(CPU)
             ));
         }
+        if guest.needs_balloon_driver() {
+            self.lines.push(format!(
+                "Warning: {name} starts with less than its maximum memory. Xen then crashes a system that has no balloon driver, such as Windows Setup."
+            ));
+        }
         self.hosts.must_be_unique(&self.work, &fit.home, guest)
     }
 
