@@ -53,7 +53,7 @@ pub struct Run {
     pub words: Vec<String>,
     /// Its failure means that it was done already.
     pub may_fail: bool,
-    /// Its last word is a password.
+    /// It sets a value in an iSCSI node record, and its last word is the password.
     pub is_secret: bool,
 }
 

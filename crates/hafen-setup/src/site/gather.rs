@@ -97,9 +97,7 @@ pub(super) fn all(host: &Host, site: Option<&Site>) -> Result<Facts, SetupError>
     facts.initiator = text("/etc/iscsi/initiatorname.iscsi")
         .lines()
         .find_map(|line| Some(line.strip_prefix("InitiatorName=")?.to_owned()));
-    let records =
-        ["/etc/iscsi/nodes", "/var/lib/iscsi/nodes"].into_iter().flat_map(entries).flat_map(entries);
-    let records = records.flat_map(|path| if path.is_dir() { entries(path) } else { [path].into() });
+    let records = super::iscsi_records::files(&host.paths);
     facts.nodes = records.filter_map(|path| facts::node(&text(path))).collect();
     disks::look_closer(&mut facts, site.is_none_or(Site::has_locks));
     if let Some(site) = site {

@@ -7,6 +7,7 @@ mod disks;
 pub mod drbd;
 pub mod errand;
 mod gather;
+mod iscsi_records;
 mod space;
 mod steps;
 pub mod volumes;

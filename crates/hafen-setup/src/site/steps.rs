@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use hafen_site::{FileChange, Run, Step, Work};
 
+use super::iscsi_records;
 use crate::{Host, SetupError, clock, disk, services};
 
 const TIMEOUT: Duration = Duration::from_secs(150);
@@ -34,20 +35,22 @@ fn write(host: &Host, change: &FileChange) -> Result<(), SetupError> {
     }
 }
 
-fn run(run: &Run) -> Result<(), SetupError> {
+fn run(host: &Host, run: &Run) -> Result<(), SetupError> {
+    let execute = |words: &[&str]| services::output(Path::new(words[0]), &words[1..], TIMEOUT).map(drop);
     let words: Vec<&str> = run.words.iter().map(String::as_str).collect();
-    match services::output(Path::new(words[0]), &words[1..], TIMEOUT) {
-        Err(_) if run.may_fail => Ok(()),
-        // The error has the command line in it.
-        Err(_) if run.is_secret => Err(SetupError::state(format!("{run} failed"), "")),
-        outcome => outcome.map(drop),
-    }
+    let outcome = match words.split_last().filter(|_| run.is_secret) {
+        Some((password, update)) => {
+            iscsi_records::set_password(&host.paths, password, |word| execute(&[update, &[word]].concat()))
+        }
+        None => execute(&words),
+    };
+    outcome.or_else(|error| if run.may_fail { Ok(()) } else { Err(error) })
 }
 
 fn one(host: &Host, step: &Step) -> Result<(), SetupError> {
     match step {
         Step::File(change) => write(host, change),
-        Step::Run(command) => run(command),
+        Step::Run(command) => run(host, command),
     }
 }
 
