@@ -165,7 +165,8 @@ pub enum Failure {
     },
     /// Later changes have taken all of a change back.
     #[error(
-        "nothing is left of the change to {0}, so an undo would do nothing. To take back a move, move the VM again"
+        "nothing is left of the change to {0}, so an undo would do nothing. To take back a move, move the VM again. \
+         To undo an older change, name its version from `hafen config history`"
     )]
     NothingLeft(String),
     /// There is no such version on record.
