@@ -179,10 +179,21 @@ fn add_webhook(cluster: &Cluster) {
     }
 }
 
+/// This lab's hosts share the machine's /etc, so the names go into a mount of the host's own.
+fn give_host1_a_domain(cluster: &Cluster) {
+    let names = cluster.lab.layout().shared().join("hosts");
+    std::fs::write(&names, "127.0.0.1 localhost\n127.0.1.1 host1.example.org host1\n").expect("written");
+    let own = std::fs::read_link("/proc/self/ns/mnt").expect("a namespace");
+    let is_inside = format!("test \"$(readlink /proc/self/ns/mnt)\" != '{}'", own.display());
+    let mount = format!("{is_inside} && mount --bind {} /etc/hosts && hostname --domain", names.display());
+    cluster.expect(&mount, 0, "example.org");
+}
+
 fn add_mail(cluster: &Cluster) {
     let folder = cluster.lab.layout().shared();
     let heard = receivers::smtp(&cluster.lab, "host1", &folder);
     cluster.expect(&format!("install -m 644 {}/cert.pem /tmp", folder.display()), 0, "");
+    give_host1_a_domain(cluster);
     let add = "hafen alert add mail a@example.org b@example.org --smtp 127.0.0.1";
     let (password, login) = (r#"printf %s 's3"c\r:et' |"#, "--user me --ca-file /tmp/cert.pem");
     cluster.expect(add, 1, "certificate");
@@ -193,7 +204,8 @@ fn add_mail(cluster: &Cluster) {
     cluster.expect(&format!("{password} {add}:465 {login}"), 0, "smtps://");
     cluster.expect(&format!("{add} --tls none"), 0, "mail-3");
     let heard = heard.lock().expect("not poisoned").clone();
-    for part in ["MAIL FROM:<hafen@host1>", "RCPT TO:<b@example.org>", "] TEST: test message"] {
+    assert!(heard.contains("EHLO host1.example.org\r") && !heard.contains("EHLO host1\r"), "{heard}");
+    for part in ["MAIL FROM:<hafen@host1.example.org>", "RCPT TO:<b@example.org>", "] TEST: test message"] {
         assert_eq!(heard.matches(part).count(), 3, "{part}: {heard}");
     }
 }

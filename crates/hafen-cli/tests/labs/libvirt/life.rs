@@ -76,25 +76,69 @@ struct Freezer(PathBuf);
 impl Drop for Freezer {
     fn drop(&mut self) {
         let _ = fs::write(self.0.join("freezer.state"), "THAWED");
-        for pid in fs::read_to_string(self.0.join("cgroup.procs")).unwrap_or_default().lines() {
-            let _ = fs::write(self.0.join("../cgroup.procs"), pid);
+        for thread in fs::read_to_string(self.0.join("tasks")).unwrap_or_default().lines() {
+            let _ = fs::write(self.0.join("../tasks"), thread);
         }
         until("the cgroup is removed", || fs::remove_dir(&self.0).is_ok());
     }
 }
 
+impl Freezer {
+    /// Freezes the threads of vm1's QEMU on host1 whose names are chosen.
+    fn of_vm1(stand: &Stand, is_chosen: impl Fn(&str) -> bool) -> Option<Self> {
+        let folder = Path::new("/sys/fs/cgroup/freezer").join(format!("hafen-test-{}", std::process::id()));
+        fs::create_dir(&folder)
+            .inspect_err(|error| hafen_testing::skip(format!("no freezer of cgroup v1: {error}")))
+            .ok()?;
+        let freezer = Self(folder);
+        let threads = format!("/proc/{}/task", stand.processes("host1", &["guest=vm1,"])[0]);
+        for thread in fs::read_dir(threads).expect("its threads").flatten() {
+            if is_chosen(fs::read_to_string(thread.path().join("comm")).unwrap_or_default().trim()) {
+                fs::write(freezer.0.join("tasks"), thread.file_name().as_encoded_bytes()).expect("moved");
+            }
+        }
+        assert_ne!(fs::read_to_string(freezer.0.join("tasks")).expect("read"), "");
+        fs::write(freezer.0.join("freezer.state"), "FROZEN").expect("frozen");
+        Some(freezer)
+    }
+
+    /// With an idle thread frozen, QEMU works, but does not end. So does one whose large memory is being freed.
+    fn of_an_idle_thread(stand: &Stand) -> Option<Self> {
+        Self::of_vm1(stand, |name| name == "vnc_worker")
+    }
+}
+
 pub(crate) fn cannot_be_killed() -> Option<()> {
     let stand = Stand::with_guest("force_stop=true")?;
-    let folder = Path::new("/sys/fs/cgroup/freezer").join(format!("hafen-test-{}", std::process::id()));
-    fs::create_dir(&folder)
-        .inspect_err(|error| hafen_testing::skip(format!("no freezer of cgroup v1: {error}")))
-        .ok()?;
-    let freezer = Freezer(folder);
-    fs::write(freezer.0.join("cgroup.procs"), stand.processes("host1", &["guest=vm1,"])[0].to_string())
-        .expect("moved");
-    fs::write(freezer.0.join("freezer.state"), "FROZEN").expect("frozen");
+    let _freezer = Freezer::of_vm1(&stand, |_| true)?;
     stand.run("host2", "hafen vm stop vm1");
     until("host1 is being fenced", || stand.run("host2", "hafen events").contains("fences host1"));
     assert!(stand.run("host2", "hafen events").contains("does not end after SIGKILL"));
+    Some(())
+}
+
+pub(crate) fn resumes_before_the_source_has_ended() -> Option<()> {
+    let stand = Stand::with_guest("")?;
+    let freezer = Freezer::of_an_idle_thread(&stand)?;
+    stand.run("host1", "hafen vm migrate vm1 host2");
+    until("it runs on the target", || stand.state("host2").starts_with("running"));
+    // libvirtd removes this file when the process has ended, or when it gives up.
+    stand.run("host1", "test -e /run/libvirt/qemu/vm1.xml");
+    drop(freezer);
+    stand.runs_on("host2", 1);
+    assert_eq!(stand.status("host2").fencings, Vec::<String>::new());
+    Some(())
+}
+
+pub(crate) fn libvirtd_may_wait_for_a_process() -> Option<()> {
+    let stand = Stand::with_guest("")?;
+    let libvirtd = stand.processes("host1", &["libvirtd"]);
+    let freezer = Freezer::of_an_idle_thread(&stand)?;
+    stand.run("host1", "timeout 2 virsh destroy vm1; ! timeout 2 virsh domstate vm1");
+    until("the monitor has found it gone", || !stand.status("host2").failures.is_empty());
+    drop(freezer);
+    stand.runs_on("host1", 2);
+    assert_eq!(stand.processes("host1", &["libvirtd"]), libvirtd);
+    assert_eq!(stand.status("host2").fencings, Vec::<String>::new());
     Some(())
 }

@@ -72,7 +72,11 @@ fn pacemaker_starts_nothing_while_a_host_runs_hafen() {
     assert_eq!(does(&lab, "host1", "hafen cibadmin --query --scope nodes"), nodes);
 
     does(&lab, "host1", "hafen crm_attribute -n maintenance-mode -v true");
-    assert!(does(&lab, "host2", "hafen switch-over cancel").contains("until it runs on host1"));
+    does(&lab, "host1", "hafen crm_resource -r a --meta -p priority -v 77");
+    let cancelled = does(&lab, "host2", "hafen switch-over cancel");
+    assert!(cancelled.contains("until it runs on host1") && cancelled.contains("priority=77"), "{cancelled}");
+    let export = cancelled.lines().find_map(|line| line.split_once("crm configure load replace "));
+    does(&lab, "host2", &format!("grep priority=77 {}", export.expect("a command that loads the changes").1));
     end_maintenance_mode(&lab, "host2");
     assert!(does(&lab, "host1", "hafen switch-over cancel").contains("runs on all hosts"));
     assert_eq!(does(&lab, "host1", "cibadmin --query --scope nodes"), nodes);
