@@ -3,6 +3,7 @@
 mod adopt;
 mod broken;
 mod channel;
+mod debian;
 mod disks;
 mod figures;
 mod foreign;
@@ -208,6 +209,26 @@ fn full_a_guest_crashes_and_ignores_the_button() {
 #[test]
 fn full_a_guest_that_cannot_be_killed_has_its_host_fenced() {
     life::cannot_be_killed();
+}
+
+#[test]
+fn full_a_migrated_guest_resumes_before_its_source_has_ended() {
+    life::resumes_before_the_source_has_ended();
+}
+
+#[test]
+fn full_a_libvirtd_that_waits_for_a_process_is_not_killed() {
+    life::libvirtd_may_wait_for_a_process();
+}
+
+#[test]
+fn full_a_debian_guest_with_uefi_is_imported_migrated_failed_over_and_shut_down() {
+    debian::from_import_to_shutdown();
+}
+
+#[test]
+fn full_figures_of_following_a_disk() {
+    figures::delay_of_following_a_disk();
 }
 
 #[test]

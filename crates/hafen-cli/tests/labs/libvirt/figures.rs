@@ -4,6 +4,9 @@ use std::fs;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use hafen_cib::Cib;
+use hafen_domain::Guest;
+
 use crate::stand::{Stand, until};
 
 /// Each is a migration there and back, in both ways.
@@ -142,4 +145,27 @@ pub(crate) fn cost_of_monitors() -> Option<()> {
 /// The search for copies that Hafen did not start.
 pub(crate) fn cost_of_listing() -> Option<()> {
     cost_of_vms(LISTED, "", "listed every 5 s and not monitored")
+}
+
+/// From the end of `virsh blockcopy --pivot` until the other host has the new disk in the definition.
+pub(crate) fn delay_of_following_a_disk() -> Option<()> {
+    let stand = Stand::cluster(2)?;
+    let (shared, [first, second]) = (stand.shared(), stand.tiny("vm1", "--disk 2M"));
+    let mut client = stand.lab.client(second, Duration::from_secs(30)).expect("a daemon");
+    let mut stored_disk = || {
+        let cib = Cib::parse(&client.cib(false).expect("an answer")).expect("a configuration");
+        Guest::stored(&cib, "vm1").expect("a VM").expect("a definition").disks[0].source.clone()
+    };
+    let delays = (0..2 * ROUNDS).map(|round| {
+        let file = format!("{shared}/copy{round}.img");
+        stand.run(first, &format!("virsh blockcopy vm1 vda {file} --format raw --wait --pivot"));
+        let began = Instant::now();
+        while stored_disk() != file {
+            assert!(began.elapsed().as_secs() < WINDOW_SECONDS.into(), "{file} is not stored");
+            thread::sleep(Duration::from_millis(5));
+        }
+        began.elapsed().as_secs_f64()
+    });
+    median("pivot to stored definition", delays.collect());
+    Some(())
 }
