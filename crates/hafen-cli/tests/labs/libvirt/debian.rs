@@ -15,7 +15,7 @@ const DOMAIN: &str = "<domain type='qemu'><name>NAME</name><memory unit='MiB'>38
     <channel type='unix'><target type='virtio' name='org.qemu.guest_agent.0'/></channel>
     <rng model='virtio'><backend model='random'>/dev/urandom</backend></rng></devices></domain>";
 
-/// What the guest has reported of its boots and shutdowns. It counts its boots on its disk.
+/// The guest's lines about boots and shutdowns. It counts its boots on its disk.
 fn reports(stand: &Stand) -> Vec<String> {
     let serial = fs::read(stand.lab.layout().guest_serial("vm1")).unwrap_or_default();
     let serial = String::from_utf8_lossy(&serial);
@@ -23,8 +23,8 @@ fn reports(stand: &Stand) -> Vec<String> {
 }
 
 #[track_caller]
-fn agent_answers(stand: &Stand, host: &str) {
-    until("the guest agent answers", || stand.said(host, "virsh guestinfo vm1 --os").contains("Debian"));
+fn await_agent(stand: &Stand, host: &str) {
+    until("the guest agent responds", || stand.said(host, "virsh guestinfo vm1 --os").contains("Debian"));
 }
 
 pub(crate) fn from_import_to_shutdown() -> Option<()> {
@@ -48,19 +48,19 @@ pub(crate) fn from_import_to_shutdown() -> Option<()> {
     stand.run("host1", &format!("sed -i 's,</os>,<nvram>{variables}</nvram>&,' {file}"));
     stand.run("host1", &format!("virsh define {file} && virsh start vm1"));
     until("it boots", || reports(&stand) == ["boot 1 by UEFI"]);
-    agent_answers(&stand, "host1");
+    await_agent(&stand, "host1");
     stand.says("host2", "hafen vm import vm1", "keeps running on host1");
     assert_eq!(stand.host_of("host2", "vm1"), "host1");
 
     stand.run("host1", "hafen vm migrate vm1 host2");
     assert_eq!(stand.host_of("host1", "vm1"), "host2");
-    agent_answers(&stand, "host2");
+    await_agent(&stand, "host2");
     assert_eq!((reports(&stand).len(), stand.status("host1").failures), (1, Vec::new()));
 
     stand.run("host1", "hafen vm migrate vm1 --clear");
     stand.lab.power().off("host2").expect("off");
     until("it boots again", || reports(&stand).len() > 1);
-    agent_answers(&stand, "host1");
+    await_agent(&stand, "host1");
 
     stand.run("host1", "hafen vm stop vm1");
     assert_eq!(stand.host_of("host1", "vm1"), "");
