@@ -36,6 +36,7 @@ pub use delete::{Deleted, delete};
 pub use diagnostic::{DIAGNOSTICS_MAXIMUM, Diagnostic, nearest, wrong_encoding};
 pub use draft::{Draft, Id, MEMBER};
 pub use graph::graph;
+pub use options::to_stored_options;
 pub use parse::parse;
 pub use pasted::plain_text;
 pub use rewrite::{RewriteError, Rewritten, rewrite};

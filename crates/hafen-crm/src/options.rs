@@ -70,6 +70,60 @@ pub(crate) fn set(cib: &mut Cib, statement: &Statement) {
     }
 }
 
+/// Turns typed options that another set already stores into changes of that set. A second copy would have no effect, and
+/// `crm_attribute` would refuse the name. Sets with a rule or a score, and sets that the statements name, are meant to differ.
+pub fn to_stored_options(cib: &Cib, statements: Vec<Statement>) -> Vec<Statement> {
+    let named = targets(cib, &statements);
+    let has = |set: Element<'_>, name: &str| {
+        set.children_named("nvpair").any(|pair| pair.attribute("name") == Some(name))
+    };
+    let mut all = Vec::new();
+    for mut statement in statements {
+        let own = is_set(&&statement)
+            .then(|| target(cib, &statement))
+            .flatten()
+            .map(|node| cib.document().element(node));
+        let draft = &statement.draft;
+        let is_plain =
+            draft.get("score").is_none() && draft.children.iter().all(|child| child.name == "nvpair");
+        if !is_set(&&statement) || !is_plain || own.is_some_and(|set| !always_counts(set)) {
+            all.push(statement);
+            continue;
+        }
+        let sets = cib.section(default_set(statement.word.word).0).into_iter().flat_map(Element::children);
+        let others: Vec<_> = sets.filter(|set| always_counts(*set) && !named.contains(&set.node())).collect();
+        let (pairs, count) = (std::mem::take(&mut statement.draft.children), all.len());
+        let mut rest = Vec::new();
+        for pair in &pairs {
+            let name = pair.get("name").filter(|name| !own.is_some_and(|set| has(set, name)));
+            match name.and_then(|name| others.iter().find(|set| has(**set, name))?.id()) {
+                Some(id) => {
+                    let draft = Draft {
+                        children: vec![pair.clone()],
+                        ..Draft::new(&statement.draft.name, Id::Given(id.to_owned()), pair.span)
+                    };
+                    all.push(Statement {
+                        name: Some((id.to_owned(), pair.span)),
+                        draft,
+                        references: Vec::new(),
+                        ..statement
+                    });
+                }
+                None => rest.push(pair.clone()),
+            }
+        }
+        if !rest.is_empty() || all.len() == count {
+            statement.draft.children = rest;
+            all.push(statement);
+        }
+    }
+    all
+}
+
+fn always_counts(set: Element<'_>) -> bool {
+    set.attribute("score").is_none() && set.child("rule").is_none()
+}
+
 /// The sets that statements are about.
 pub(crate) fn targets(cib: &Cib, statements: &[Statement]) -> BTreeSet<NodeId> {
     statements.iter().filter(is_set).filter_map(|statement| target(cib, statement)).collect()

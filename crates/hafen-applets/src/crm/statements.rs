@@ -70,6 +70,7 @@ impl Shell {
         }
         let (hosts, statements): (Vec<Statement>, Vec<Statement>) =
             statements.into_iter().partition(|statement| known_host(&draft.work, statement).is_some());
+        let statements = hafen_crm::to_stored_options(&draft.work, statements);
         let new = completing::new_objects(&draft.work, &statements);
         let made = hafen_crm::apply(&mut draft.work, &statements, hafen_crm::Mode::Update);
         made.map_err(Refusal::Mistakes)?;

@@ -53,6 +53,25 @@ fn members_that_were_stopped_on_purpose_outlast_the_start_of_their_group() {
 }
 
 #[test]
+fn a_typed_option_is_changed_where_it_is_stored() {
+    let cluster = cluster("rsc_defaults resource-stickiness=1\nop_defaults timeout=30s");
+    cluster.done("configure rsc_defaults other: resource-stickiness=2 priority=3");
+    cluster.done("configure rsc_defaults priority=4");
+    cluster.done("configure op_defaults other-ops: timeout=40s");
+    cluster.done("configure op_defaults later: rule date gt 2040-01-01 timeout=50s");
+    let shown = cluster.shown();
+    for line in [
+        "rsc-options: resource-stickiness=2\n",
+        "other: priority=4\n",
+        "op-options: timeout=40s\n",
+        "later: rule date gt 2040-01-01 timeout=50s",
+    ] {
+        assert!(shown.contains(line) && !shown.contains("other-ops"), "{line}: {shown}");
+    }
+    assert_eq!(status(&tool(&cluster, "crm_attribute -t rsc_defaults -n resource-stickiness -v 5")), 0);
+}
+
+#[test]
 fn a_clone_and_its_resource_are_switched_as_one() {
     for (words, meta) in [
         ("start c", "target-role=Started"),
