@@ -24,7 +24,9 @@ pub(super) fn set_password(
     update(&placeholder)?;
     let mut is_set = false;
     for file in files(paths) {
-        if let Some(record) = disk::read_text_optional(&file)?.filter(|text| text.contains(&placeholder)) {
+        // Another record that cannot be read must not leave the placeholder in this one.
+        let record = disk::read_text_optional(&file).ok().flatten();
+        if let Some(record) = record.filter(|text| text.contains(&placeholder)) {
             disk::write_whole(&file, record.replace(&placeholder, password).as_bytes(), 0o600)?;
             is_set = true;
         }
