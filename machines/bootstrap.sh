@@ -6,9 +6,9 @@ suite=$1 root=$2
 
 packages="linux-image-amd64 tiny-initramfs busybox-static udev kmod systemd-sysv dbus iproute2 iputils-ping procps psmisc
     openssh-server xen-system-amd64 qemu-system-x86 resource-agents snmp ipmitool at needrestart socat curl ca-certificates
-    libpam-systemd apparmor e2fsprogs"
+    libpam-systemd apparmor e2fsprogs qemu-utils"
 case $suite in
-    bookworm) packages="$packages fence-agents" ;;
+    bookworm) packages="$packages fence-agents qemu-system-xen" ;;
     *) packages="$packages fence-agents-apc-snmp fence-agents-ipmilan cluster-glue" ;;
 esac
 
