@@ -170,7 +170,9 @@ fn log_in(
     let set = |key: &str, value: &str| {
         let words = format!("{record} -o update -n node.{key} -v");
         let words = words.split(' ').chain([value]).map(str::to_owned).collect();
-        Step::Run(Run { words, may_fail: false, is_secret: key.ends_with("password") })
+        let is_secret = key.ends_with("password");
+        let node_record = is_secret.then(|| (target.to_owned(), portal));
+        Step::Run(Run { words, may_fail: false, is_secret, node_record })
     };
     let credentials = |chap: Option<&(String, String)>| match chap {
         Some((user, password)) => vec![

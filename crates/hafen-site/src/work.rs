@@ -6,9 +6,9 @@ use std::net::{IpAddr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
 
-use crate::FileChange;
 use crate::facts::Link;
 use crate::files::checksum;
+use crate::{FileChange, Portal};
 
 /// All hosts finish a stage before the next one is planned: what it finds depends on those before.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -53,8 +53,12 @@ pub struct Run {
     pub words: Vec<String>,
     /// Its failure means that it was done already.
     pub may_fail: bool,
-    /// It sets a value in an iSCSI node record, and its last word is the password.
+    /// Its last word is a password.
     pub is_secret: bool,
+    /// The target and portal whose iSCSI node record gets that password. All users can read a command line, so the host changes the
+    /// record itself. This is no step of its own, because a host of the previous release must be able to run the command.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node_record: Option<(String, Portal)>,
 }
 
 impl fmt::Display for Run {
@@ -86,6 +90,7 @@ impl Step {
             words: line.as_ref().split(' ').map(str::to_owned).collect(),
             may_fail: false,
             is_secret: false,
+            node_record: None,
         })
     }
 

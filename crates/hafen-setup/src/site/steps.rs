@@ -36,13 +36,12 @@ fn write(host: &Host, change: &FileChange) -> Result<(), SetupError> {
 }
 
 fn run(host: &Host, run: &Run) -> Result<(), SetupError> {
-    let execute = |words: &[&str]| services::output(Path::new(words[0]), &words[1..], TIMEOUT).map(drop);
     let words: Vec<&str> = run.words.iter().map(String::as_str).collect();
-    let outcome = match words.split_last().filter(|_| run.is_secret) {
-        Some((password, update)) => {
-            iscsi_records::set_password(&host.paths, password, |word| execute(&[update, &[word]].concat()))
+    let outcome = match run.node_record.as_ref().zip(words.last()) {
+        Some(((target, portal), password)) => {
+            iscsi_records::set_password(&host.paths, target, *portal, password)
         }
-        None => execute(&words),
+        None => services::output(Path::new(words[0]), &words[1..], TIMEOUT).map(drop),
     };
     outcome.or_else(|error| if run.may_fail { Ok(()) } else { Err(error) })
 }
