@@ -4,7 +4,11 @@
 # Nothing is installed. The hosts of a lab see the folder laid over the machine's own files. Needs root.
 set -eu
 folder=$(realpath -m "$1")
-[ ! -d "$folder" ] || exit 0
+wrapper=$(dirname "$0")/qemu-wrapper.sh qemu=usr/bin/qemu-system-x86_64
+if [ -d "$folder" ]; then
+    [ ! -e "$folder/$qemu.real" ] || cmp -s "$wrapper" "$folder/$qemu" || install "$wrapper" "$folder/$qemu"
+    exit 0
+fi
 # shellcheck source=/dev/null
 codename=$(. /etc/os-release && echo "$VERSION_CODENAME")
 release=$codename${2:+-$2}
@@ -35,7 +39,7 @@ done
 # The package makes this link when it is installed. Newer releases of libvirtd do not start without it.
 ln -s iptables-nft "$work/root/usr/sbin/iptables"
 if dpkg --compare-versions "$(dpkg-deb --field "$work"/archives/qemu-system-x86_*.deb Version)" lt 1:8; then
-    mv "$work/root/usr/bin/qemu-system-x86_64" "$work/root/usr/bin/qemu-system-x86_64.real"
-    cp "$(dirname "$0")/qemu-wrapper.sh" "$work/root/usr/bin/qemu-system-x86_64"
+    mv "$work/root/$qemu" "$work/root/$qemu.real"
+    install "$wrapper" "$work/root/$qemu"
 fi
 mv "$work/root" "$folder"
