@@ -7,6 +7,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
+use hafen_client::Client;
+use hafen_operations::{Cluster, Failure, HOST_DANGERS, Transient, VM_TROUBLES, dangers_of};
 use hafen_protocol::client::{Advice, LinkReport, Reply, StatusReport};
 use hafen_setup::check::{self, LinkState};
 use hafen_setup::comeback::{self, Place};
@@ -164,6 +166,7 @@ impl Watch {
                     in_switch_over(&mut report);
                 }
                 report.warnings.extend(links.surroundings.iter().chain(&links.lost).cloned());
+                report.warnings.extend(published_warnings(&report));
                 for host in &mut report.hosts {
                     host.links = links
                         .to
@@ -190,9 +193,38 @@ impl Watch {
     }
 }
 
+/// The dangers on the other hosts, and what is wrong with VMs.
+fn published_warnings(report: &StatusReport) -> Vec<String> {
+    let members = report.hosts.iter().filter(|host| host.is_member());
+    let others = members.clone().filter(|host| host.name != report.host);
+    let dangers = others.flat_map(|host| dangers_of(host).map(|text| format!("on {}, {text}", host.name)));
+    let of_vms = members.filter_map(|host| host.attributes.get(VM_TROUBLES)).flat_map(|text| text.lines());
+    dangers.chain(of_vms.map(str::to_owned)).collect()
+}
+
+/// Tells the cluster the dangers on this host, unless it knows them.
+fn publish(host: &Host, dangers: &[String]) -> Result<(), Failure> {
+    let mut client = Client::connect(&host.paths.daemon_socket(), LINKS_INTERVAL)?;
+    let status = client.status()?;
+    if status.hosts.iter().any(|one| one.name == status.host && dangers_of(one).eq(dangers)) {
+        return Ok(());
+    }
+    let text = dangers.join("\n");
+    let value = Some(text.as_str()).filter(|text| !text.is_empty());
+    Cluster::of_daemon(client).set_transient(&Transient { name: HOST_DANGERS, value, ..Transient::default() })
+}
+
 fn look_at_links(links: &Mutex<Links>) {
+    // The attribute outlasts a restart of the daemon.
+    let mut may_be_published = true;
     loop {
         let host = Host::this(Paths::default());
+        if let Ok(host) = &host {
+            let dangers = surroundings::dangers(host);
+            if may_be_published || !dangers.is_empty() {
+                may_be_published = publish(host, &dangers).is_err() || !dangers.is_empty();
+            }
+        }
         let states = host.as_ref().map(check::links).unwrap_or_default();
         let surroundings = host.as_ref().map(surroundings::warnings).unwrap_or_default();
         let switching_over = host.as_ref().is_ok_and(switch_over::is_unfinished);

@@ -24,8 +24,21 @@ pub struct BlockJob {
     pub from: String,
     /// Its source after the switch.
     pub to: String,
+    /// Whether `to` was seen to hold all data.
+    pub is_ready: bool,
     /// libvirt's `<mirror>`, which describes `to`.
     mirror: String,
+}
+
+impl BlockJob {
+    /// What is known of the two files after the job was cut off, without a full stop.
+    pub fn advice(&self) -> &'static str {
+        if self.is_ready {
+            "The second was complete, and is right unless the job was cancelled"
+        } else {
+            "The second was not yet complete, so the first is right unless virsh has reported the pivot"
+        }
+    }
 }
 
 /// The records in a definition's metadata.
@@ -42,9 +55,16 @@ impl DiskLog {
     pub(crate) fn jobs_of(domain: Element<'_>) -> Vec<BlockJob> {
         let job = |disk: Element<'_>| {
             let mut mirror = Document::parse(&disk.child("mirror")?.to_xml_compact()).ok()?;
+            let is_ready = matches!(mirror.root().attribute("ready"), Some("yes" | "pivot"));
             mirror.remove_attribute(mirror.root().node(), "ready");
             let (target, to) = (attribute(disk, "target", "dev")?.to_owned(), source_of(mirror.root())?);
-            Some(BlockJob { target, from: source_of(disk)?, to, mirror: mirror.root().to_xml_compact() })
+            Some(BlockJob {
+                target,
+                from: source_of(disk)?,
+                to,
+                is_ready,
+                mirror: mirror.root().to_xml_compact(),
+            })
         };
         devices(domain).filter_map(job).collect()
     }
@@ -57,6 +77,7 @@ impl DiskLog {
                 target: text(one, "disk")?,
                 from: text(one, "from")?,
                 to: text(one, "to")?,
+                is_ready: text(one, "ready").is_some_and(|ready| ready == "true"),
                 mirror: text(one, "mirror")?,
             })
         };
@@ -68,7 +89,10 @@ impl DiskLog {
         let job = |job: &BlockJob| {
             let [disk, from, to, mirror] =
                 [&job.target, &job.from, &job.to, &job.mirror].map(|text| escaped_value(text));
-            format!(r#"<hafen:job disk="{disk}" from="{from}" to="{to}" mirror="{mirror}"/>"#)
+            format!(
+                r#"<hafen:job disk="{disk}" from="{from}" to="{to}" ready="{}" mirror="{mirror}"/>"#,
+                job.is_ready
+            )
         };
         let retired = |(file, at_ms): &(String, u64)| {
             format!(r#"<hafen:retired file="{}" modified="{at_ms}"/>"#, escaped_value(file))

@@ -157,6 +157,9 @@ pub(crate) fn cloned(
             | ("virtualport", "parameters")
             | ("backend", "source")
             | ("serial" | "console", "log") => new.remove(node),
+            ("disk", "backingStore") if source_of(parent).as_deref().and_then(copy_of).is_some() => {
+                new.remove(node)
+            }
             ("vsock", "cid") => new.set_attribute(node, "auto", "yes"),
             ("channel", "source") if parent.attribute("type") == Some("unix") => new.remove(node),
             ("serial" | "console", "source") if let Some(path) = element.attribute("path") => {

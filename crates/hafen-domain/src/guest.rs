@@ -163,6 +163,7 @@ impl Guest {
         for disk in guest.disks.clone() {
             match disk.role {
                 _ if !disk.is_local() => guest.skip(format!("the disk {}", disk.source)),
+                _ if disk.format == "fat" => guest.need_path(Role::Folder, &disk.source),
                 Role::File => guest.need_path(Role::Base, &disk.source),
                 role => guest.need_path(role, &disk.source),
             }

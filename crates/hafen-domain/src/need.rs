@@ -140,6 +140,7 @@ impl Need {
     /// How to meet it.
     pub fn fix(&self) -> &'static str {
         match self {
+            Self::Path(_, path) if !path.contains('/') || path.starts_with('.') => "Give its absolute path",
             Self::Path(_, volume) if !volume.starts_with('/') => {
                 "Its pool must be on shared storage, and be defined, started and refreshed there (`virsh pool-refresh`)"
             }
@@ -152,7 +153,9 @@ impl Need {
             Self::Path(Role::Tpm, _) => {
                 "Shut the VM down, move that folder to shared storage, and mount it there on all hosts"
             }
-            Self::Path(Role::Iso, _) => "Copy it to all hosts, or go without it",
+            Self::Path(Role::Iso, _) => {
+                "Copy it to all hosts, or take it out of both the definition and the running guest"
+            }
             Self::Path(Role::File, _) => "Copy or install it there",
             Self::Path(Role::Base, _) => "Put it on shared storage, or copy it there",
             Self::Bridge(_) | Self::DefaultBridge | Self::Path(Role::OwnFolder, _) => "Create it there",

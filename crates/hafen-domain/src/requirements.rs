@@ -150,7 +150,12 @@ fn pinning(element: Element<'_>, guest: &mut Guest) {
 }
 
 fn memory_backing(backing: Element<'_>, guest: &mut Guest) {
-    let Some(huge) = backing.child("hugepages") else { return };
+    let Some(huge) = backing.child("hugepages") else {
+        if attribute(backing, "source", "type") == Some("file") {
+            guest.skip("the room for its memory in libvirt's memory_backing_dir");
+        }
+        return;
+    };
     let size_kib = |page: Element<'_>| kib(page, page.attribute("size")?);
     match huge.children_named("page").collect::<Vec<_>>()[..] {
         [] => guest.need_huge_pages(None, guest.sizes.max_memory_mib),

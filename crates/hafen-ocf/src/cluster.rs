@@ -1,12 +1,14 @@
 //! Questions of the VM agents to their cluster before a start or a migration. Without a daemon they go on as if nothing were known.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use hafen_cib::Cib;
 use hafen_client::{Client, SOCKET_PATH};
-use hafen_domain::Guest;
+use hafen_domain::{Disk, DiskLog, Guest, Role};
 use hafen_operations::Cluster;
 use hafen_site::Site;
+use hafen_vm::virtual_machines;
 
 use crate::hypervisor::{overlays, real};
 use crate::outcome::{AgentError, OcfCode};
@@ -46,31 +48,82 @@ pub(crate) fn refuse_lesser_cpu(target: &str) -> Result<(), AgentError> {
     }
 }
 
+/// The disks that the cluster's VMs write, each with its VM and the file that it leads to.
+fn written_disks() -> Vec<(String, Disk, PathBuf)> {
+    let cib = configuration().unwrap_or_default();
+    let mut all = Vec::new();
+    for vm in virtual_machines(&cib) {
+        let stored =
+            Guest::stored(&cib, &vm.id).and_then(Result::ok).into_iter().flat_map(|guest| guest.disks);
+        let format =
+            cib.resource(&vm.id).and_then(|one| one.instance_attribute("disk_format")).unwrap_or("raw");
+        let plain = vm
+            .definition
+            .iter()
+            .flat_map(|plain| &plain.disks)
+            .map(|file| Disk { format: format.to_owned(), ..Disk::raw("", file) });
+        let written = stored.chain(plain).filter(|disk| disk.role == Role::Disk);
+        all.extend(
+            written.filter_map(|disk| real(&disk.source).ok().map(|file| (vm.id.clone(), disk, file))),
+        );
+    }
+    all
+}
+
+/// Refuses a start on a backing file that another VM has written since.
+fn refuse_changed_bases(resource: &str, disks: &[Disk]) -> Result<(), AgentError> {
+    let changed: Vec<_> = disks
+        .iter()
+        .flat_map(|disk| overlays::newer_bases(disk).into_iter().map(|base| (&disk.source, base)))
+        .collect();
+    let written = if changed.is_empty() { Vec::new() } else { written_disks() };
+    for (disk, base) in changed {
+        if let Some((other, ..)) = written.iter().find(|(vm, _, file)| vm != resource && *file == base) {
+            let base = base.display();
+            let what = format!(
+                "{disk} is probably damaged: its backing file {base} is a disk of {other}, and has changed since"
+            );
+            return Err(AgentError::new(
+                OcfCode::Configured,
+                format!("{what}. Restore it, or use `touch` on the first if the content is the same"),
+            ));
+        }
+    }
+    Ok(())
+}
+
 /// Refuses a start from a disk that may be older than the guest's last writes.
-pub(crate) fn refuse_stale_disks(resource: &str, guest: &Guest, is_stored: bool) -> Result<(), AgentError> {
+pub(crate) fn refuse_stale_disks(
+    resource: &str,
+    disks: &[Disk],
+    log: &DiskLog,
+    is_stored: bool,
+) -> Result<(), AgentError> {
     let refuse = |what: String| {
         let fix = match is_stored {
             true => format!("Choose one with `hafen vm resolve {resource} --keep FILE`"),
-            false => "Put the right one into the VM's file, and move the other away".to_owned(),
+            false => "Name the right one in the VM's file or resource, and move the other away".to_owned(),
         };
         Err(AgentError::new(OcfCode::Configured, format!("{what}. {fix}")))
     };
-    if let Some(job) = guest.disk_log.jobs.first() {
+    if let Some(job) = log.jobs.first() {
         return refuse(format!(
-            "{} was being moved from {} to {} when the VM ended, so either may be outdated",
-            job.target, job.from, job.to
+            "{} was being moved from {} to {} when the VM ended, so either may be outdated. {}",
+            job.target,
+            job.from,
+            job.to,
+            job.advice()
         ));
     }
-    let mut found = overlays::newer(guest);
+    refuse_changed_bases(resource, disks)?;
+    let mut found = overlays::newer(disks, log);
     if !found.is_empty() {
         // A guest can make its raw disk look like an overlay of any file.
-        let cib = configuration().unwrap_or_default();
-        let others = cib
-            .primitives()
-            .filter_map(|one| Guest::stored(&cib, one.id())?.ok())
-            .flat_map(|other| other.disks);
-        let raw: Vec<_> =
-            others.filter(|disk| disk.format == "raw").filter_map(|disk| real(&disk.source).ok()).collect();
+        let raw: Vec<_> = written_disks()
+            .into_iter()
+            .filter(|(_, disk, _)| disk.format == "raw")
+            .map(|(.., file)| file)
+            .collect();
         found.retain(|overlay| raw.iter().all(|path| path.as_os_str() != overlay.file.as_str()));
     }
     found.first().map_or(Ok(()), |overlay| {

@@ -15,6 +15,7 @@ pub mod description;
 pub mod fence_lab;
 pub mod hypervisor;
 mod identify;
+mod image_locks;
 mod json_lines;
 mod libvirt;
 mod monitor_scripts;

@@ -36,3 +36,11 @@ pub(crate) fn parse_time(name: &str, value: &str) -> Result<Duration, AgentError
     let milliseconds = milliseconds.ok_or_else(|| configured(name, value, "a time such as 30s"))?;
     Ok(Duration::from_millis(milliseconds))
 }
+
+/// Reads only the parameters that say which VM is meant. A mistake in any other must not keep it from starting after a failure.
+pub(crate) fn identifying(name: &str) -> Option<String> {
+    let is_tuning = name
+        .strip_prefix(crate::PARAMETER)
+        .is_some_and(|name| !["config", "xmfile", "name", "uri"].contains(&name));
+    std::env::var(name).ok().filter(|_| !is_tuning)
+}

@@ -22,6 +22,7 @@ pub use change::{GUESTS_BUSY, Resize};
 pub use create::{DiskWish, NewGuest, Storage};
 pub(crate) use hosts::Hosts;
 pub use import::Import;
+pub use recheck::VM_TROUBLES;
 pub(crate) use sizes::fill_host;
 pub use storage::OLD_STORAGE;
 

@@ -97,6 +97,9 @@ pub struct NewFile {
     pub mib: u64,
     /// What it is a copy of.
     pub original: Option<String>,
+    /// Whether that is opened as qcow2. The copy then also holds what the original reads from other files.
+    #[serde(default)]
+    pub is_qcow2: bool,
     /// Whether its space is taken only when it is written.
     pub is_thin: bool,
 }

@@ -56,7 +56,9 @@ pub use considered::{CarriedOut, Considered, Disputed, Obstacle, Staying};
 pub use failure::{Failure, Refusal};
 pub use failures::{Forget, forgotten};
 pub use fencing::{Drilled, Fence};
-pub use guests::{DiskWish, GUESTS_BUSY, Import, NewGuest, OLD_STORAGE, Prepared, Resize, Storage};
+pub use guests::{
+    DiskWish, GUESTS_BUSY, Import, NewGuest, OLD_STORAGE, Prepared, Resize, Storage, VM_TROUBLES,
+};
 pub use hindsight::Regret;
 pub use history::{ChangedObject, PastChange};
 pub use hosts::{HostMode, POWER_OFF, Transient, known as known_host};
@@ -64,7 +66,7 @@ pub use inquiry::{Detection, Inquiry, Mend, Printed, SiteOrder};
 pub use moves::{Move, Wish, clear_moves};
 pub use passing::Passing;
 pub use picture::{Picture, condition_of_host, word_of_host};
-pub use pitfalls::pitfalls;
+pub use pitfalls::{HOST_DANGERS, dangers_of, pitfalls};
 pub use pools::pool_spaces;
 pub use power_cut::{STOPPED_UNTIL_BOOT, has_ended_stops};
 pub use problems::{

@@ -1,7 +1,16 @@
-//! Settings from guides for Pacemaker that a cluster takes, and that cost its VMs downtime.
+//! What a cluster tolerates although it endangers its VMs: settings from guides for Pacemaker, and the state of its hosts.
 
 use hafen_cib::Cib;
-use hafen_vm::{VmAgent, virtual_machines};
+use hafen_protocol::client::HostReport;
+use hafen_vm::{VirtualMachine, VmAgent, virtual_machines};
+
+/// The attribute in which a host tells what on it can let a resource run twice, a line for each.
+pub const HOST_DANGERS: &str = "#dangers";
+
+/// The lines of that attribute.
+pub fn dangers_of(host: &HostReport) -> impl Iterator<Item = &str> {
+    host.attributes.get(HOST_DANGERS).into_iter().flat_map(|text| text.lines())
+}
 
 /// Each with its fix.
 #[must_use]
@@ -17,6 +26,18 @@ pub fn pitfalls(cib: &Cib) -> Vec<(String, &'static str)> {
             );
             all.push((what, "Leave it to systemd: the VMs' agent restarts it"));
         }
+    }
+    let of_libvirt = |vm: &&VirtualMachine| {
+        let parameter = |name| cib.resource(&vm.id)?.instance_attribute(name);
+        parameter("uri").or_else(|| parameter("hypervisor")).is_some_and(|uri| uri.starts_with("xen"))
+    };
+    let of_xl = |vm: &&VirtualMachine| matches!(vm.agent, VmAgent::HafenXen | VmAgent::Xen);
+    if let Some((one, other)) = vms.iter().find(of_xl).zip(vms.iter().find(of_libvirt)) {
+        let what = format!(
+            "{} is a Xen guest of xl and {} one of libvirt, which does not see the domains of xl",
+            one.id, other.id
+        );
+        all.push((what, "Use one of the two tools for all Xen guests"));
     }
     if cib.property_boolean("shutdown-lock") && !vms.is_empty() {
         let what = "with shutdown-lock, the VMs of a host that reboots are shut down instead of migrated, and still start elsewhere";

@@ -111,8 +111,8 @@ pub(crate) fn can_be_member(host: &Host) -> Result<(), SetupError> {
     has_room(&host.paths)
 }
 
-/// What the status of a running host warns of, each with its fix.
-pub fn warnings(host: &Host) -> Vec<String> {
+/// What on this host can let a resource run twice, each with its fix.
+pub fn dangers(host: &Host) -> Vec<String> {
     let mut all = Vec::new();
     if pacemaker_runs(&host.paths) {
         all.push(
@@ -121,6 +121,19 @@ pub fn warnings(host: &Host) -> Vec<String> {
                 .to_owned(),
         );
     }
+    let unprotected = crate::migration::guests_without_lease(&host.paths);
+    if !unprotected.is_empty() {
+        all.push(format!(
+            "virtlockd holds no lease of {}: a guest gets one when it migrates or starts",
+            unprotected.join(", ")
+        ));
+    }
+    all
+}
+
+/// What the status of a running host warns of, each with its fix.
+pub fn warnings(host: &Host) -> Vec<String> {
+    let mut all = dangers(host);
     if let Err(error) = port_is_free(&host.paths, "tcp", host.peer_port, "hafen") {
         all.push(error.to_string());
     }

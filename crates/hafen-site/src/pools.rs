@@ -2,6 +2,7 @@
 
 mod resources;
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use hafen_vm::format_mib;
@@ -158,15 +159,18 @@ pub(crate) fn host_settings(site: &Site, facts: &Facts, findings: &mut Findings)
     work
 }
 
-/// An NFS 3 server keeps the locks of a dead host until that has booted again.
+/// Whether a path is on NFS 3 with locks. Its server keeps those of a dead host until that has booted again.
+pub fn has_lasting_locks(path: &str, mounts: &BTreeMap<String, (String, String, String)>) -> bool {
+    mounts.iter().rfind(|(point, _)| Path::new(path).starts_with(point)).is_some_and(
+        |(_, (_, _, options))| {
+            let has = |wanted: &[&str]| options.split(',').any(|option| wanted.contains(&option));
+            has(&["vers=3"]) && !has(&["nolock", "local_lock=all", "local_lock=posix"])
+        },
+    )
+}
+
 fn warn_of_lasting_locks(path: &str, facts: &Facts, line: usize, findings: &mut Findings) {
-    let Some((_, (_, _, options))) =
-        facts.mounts.iter().rfind(|(point, _)| Path::new(path).starts_with(point))
-    else {
-        return;
-    };
-    let has = |wanted: &[&str]| options.split(',').any(|option| wanted.contains(&option));
-    if has(&["vers=3"]) && !has(&["nolock", "local_lock=all", "local_lock=posix"]) {
+    if has_lasting_locks(path, &facts.mounts) {
         let what =
             format!("{path} is on NFS 3 with locks: the VMs of a lost host cannot start until it is back");
         findings.warning(line, &facts.host, what, "Mount it with NFS 4, or with the option nolock");

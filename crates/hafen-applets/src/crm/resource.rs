@@ -4,9 +4,9 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use hafen_cib::values::parse_duration_ms;
-use hafen_operations::{Forget, ResourceValue, Restart, Scope, ValueOf};
+use hafen_operations::{Cluster, Forget, ResourceValue, Restart, Scope, ValueOf};
 use hafen_protocol::client::FailuresOf;
-use hafen_validation::tags;
+use hafen_validation::{Findings, tags};
 
 use super::shell::{Outcome, Shell, told};
 use crate::crm_attribute::{self, Deed, Wanted as Attribute};
@@ -166,11 +166,32 @@ fn value(shell: &Shell, words: &[String], of: ValueOf) -> Outcome {
                     "{name} is no parameter of the bundle: use `configure set {id}.{name} {value}`"
                 )))
             }
-            Change::Set(name, value) => parameters::set(&ResourceValue::new(id, of, name), value, source),
+            Change::Set(name, value) => {
+                let wanted = ResourceValue::new(id, of, name);
+                if of == ValueOf::Parameter && !shell.settings.force {
+                    refuse_wrong_parameter(&wanted, value, source.cib(false)?)?;
+                }
+                parameters::set(&wanted, value, source)
+            }
             Change::Delete(name) => parameters::delete(&ResourceValue::new(id, of, name), source),
             Change::Show(name) => parameters::show(&ResourceValue::new(id, of, name), source),
         })
     })
+}
+
+/// Refuses a parameter that one of Hafen's own agents would not take. Other agents may read more than their metadata lists.
+fn refuse_wrong_parameter(
+    wanted: &ResourceValue<'_>,
+    value: &str,
+    before: hafen_cib::Cib,
+) -> Result<(), Failed> {
+    let mut draft = Cluster::of_draft(before.clone());
+    let is_own = before.resource(wanted.resource).is_some_and(|one| one.provider() == "hafen");
+    if !is_own || draft.set_value(wanted, value).is_err() {
+        return Ok(());
+    }
+    let errors = draft.cib(false).map(|after| Findings::of(&before, &after).errors).unwrap_or_default();
+    errors.first().map_or(Ok(()), |error| Err(Failed::usage(error.trim_start_matches("error: ").to_owned())))
 }
 
 /// Whether a name is that of an attribute of a bundle's container.

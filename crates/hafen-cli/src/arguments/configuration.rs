@@ -20,6 +20,9 @@ pub(crate) enum NodeCommand {
     Standby {
         /// Name
         node: String,
+        /// Only show what would stop or move
+        #[arg(long)]
+        dry_run: bool,
         #[command(flatten)]
         assent: Assent,
     },

@@ -124,6 +124,9 @@ pub(crate) enum VmCommand {
         /// Keep its disks
         #[arg(long, conflicts_with = "delete_disks")]
         keep_disks: bool,
+        /// Only show what would be deleted
+        #[arg(long)]
+        dry_run: bool,
         #[command(flatten)]
         assent: Assent,
     },
@@ -207,6 +210,8 @@ pub(crate) enum VmCommand {
         /// Remove the constraint of an earlier migration
         #[arg(long)]
         clear: bool,
+        #[command(flatten)]
+        assent: Assent,
     },
 }
 

@@ -1,6 +1,6 @@
 //! `hafen vm hosts`: where a virtual machine can go, and what follows from that.
 
-use hafen_operations::{Cluster, Outcome, Prospect, Stranded, Way, Wish};
+use hafen_operations::{Cluster, Failure, Outcome, Prospect, Stranded, Way, Wish};
 use serde_json::{Value, json};
 
 use super::text::wrapped;
@@ -42,6 +42,11 @@ fn places(cluster: &mut Cluster, vm: &str) -> anyhow::Result<Vec<Place>> {
             (false, false) => Prospect::No(found.obstacles),
             (false, true) => cluster.prospect(vm, &host)?,
         };
+        let prospect = match prospect {
+            Prospect::Here => Prospect::Here,
+            other if is_small => with_host_checks(cluster, vm, &host, other)?,
+            other => other,
+        };
         let mut stranded = Vec::new();
         if is_small && matches!(prospect, Prospect::Yes(_)) {
             let moved = cluster.forecast(|draft| {
@@ -54,6 +59,21 @@ fn places(cluster: &mut Cluster, vm: &str) -> anyhow::Result<Vec<Place>> {
         places.push(Place { host, prospect, stranded });
     }
     Ok(places)
+}
+
+/// A prospect with what `hafen vm migrate` would find on the hosts now.
+fn with_host_checks(
+    cluster: &mut Cluster,
+    vm: &str,
+    host: &str,
+    prospect: Prospect,
+) -> Result<Prospect, Failure> {
+    let why = match cluster.check_move(vm, host) {
+        Err(Failure::Machine(why)) => why.split_whitespace().collect::<Vec<_>>().join(" "),
+        other => return other.map(|()| prospect),
+    };
+    let known = if let Prospect::No(known) = prospect { known } else { Vec::new() };
+    Ok(Prospect::No([known, vec![why]].concat()))
 }
 
 /// What happens to others.
@@ -81,6 +101,7 @@ fn text(vm: &str, place: &Place, width: usize) -> String {
     if !outcome.leaves.is_empty() {
         text += &more(&format!("It would go back once the move is cleared: {}", outcome.leaves.join(" ")));
     }
+    outcome.preview.warnings.iter().for_each(|warning| text += &more(&format!("Warning: {warning}")));
     others(vm, outcome).for_each(|other| text += &more(&format!("Also: {other}")));
     for Stranded { host, resources } in &place.stranded {
         text += &more(&format!("If {host} fails then, no host is left for {}.", resources.join(", ")));

@@ -163,7 +163,8 @@ fn remote_lines(nodes: &[RemoteReport]) -> Vec<String> {
 }
 
 fn resource_line(picture: &Picture, resource: &ResourceReport, width: usize) -> String {
-    let mut line = format!("  {:<width$}  {:<10}", resource.id, resource.state);
+    let state = if resource.paused.is_some() { "paused" } else { &resource.state };
+    let mut line = format!("  {:<width$}  {state:<10}", resource.id);
     if !resource.hosts.is_empty() {
         line += &format!(" {}", resource.hosts.join(", "));
     }

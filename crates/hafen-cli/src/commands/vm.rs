@@ -11,11 +11,12 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use hafen_applets::guard::Asks;
 use hafen_cib::Cib;
 use hafen_client::Client;
 use hafen_domain::Guest;
 use hafen_lab::{Lab, Layout, guests};
-use hafen_operations::{Cluster, DiskWish, Prospect, Resize, Switch, Wish};
+use hafen_operations::{Cluster, DiskWish, Prospect, Resize, Switch, Way, Wish};
 use hafen_protocol::client::Edit;
 use hafen_vm::{VmDefinition, parse_until, virtual_machine, virtual_machines};
 
@@ -51,8 +52,14 @@ pub(super) fn run(command: VmCommand, connection: &Connection) -> anyhow::Result
         }
         VmCommand::Resolve { vm, keep, how } => life::resolve(&vm, &keep, &how, connection)?,
         VmCommand::Clone { vm, name, storage, how } => life::clone(&vm, &name, &storage, &how, connection)?,
-        VmCommand::Delete { vm, delete_disks, keep_disks, assent } => {
-            life::delete(&vm, (delete_disks || keep_disks).then_some(delete_disks), assent.yes, connection)?;
+        VmCommand::Delete { vm, delete_disks, keep_disks, dry_run, assent } => {
+            life::delete(
+                &vm,
+                (delete_disks || keep_disks).then_some(delete_disks),
+                assent.yes,
+                dry_run,
+                connection,
+            )?;
         }
         VmCommand::Console { vm } => consoles::serial(&vm, connection)?,
         VmCommand::Screen { vm, port } => consoles::screen(&vm, port.unwrap_or(0), connection)?,
@@ -71,8 +78,8 @@ pub(super) fn run(command: VmCommand, connection: &Connection) -> anyhow::Result
             prospects::show(&mut cluster_of(&vm, connection, "vm hosts")?, &vm, json)?;
         }
         VmCommand::Migrate { vm, clear: true, .. } => clear(&vm, connection)?,
-        VmCommand::Migrate { vm, to, until, .. } => {
-            migrate(&vm, &to.unwrap_or_default(), until.as_deref(), connection)?;
+        VmCommand::Migrate { vm, to, until, assent, .. } => {
+            migrate(&vm, &to.unwrap_or_default(), until.as_deref(), assent.yes, connection)?;
         }
     }
     Ok(ExitCode::SUCCESS)
@@ -206,13 +213,25 @@ fn switch(vm: &str, to: Switch, what: &str, connection: &Connection) -> anyhow::
     Ok(())
 }
 
-fn migrate(vm: &str, to: &str, until: Option<&str>, connection: &Connection) -> anyhow::Result<()> {
+fn migrate(
+    vm: &str,
+    to: &str,
+    until: Option<&str>,
+    yes: bool,
+    connection: &Connection,
+) -> anyhow::Result<()> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
     let now = i64::try_from(now).unwrap_or(i64::MAX);
     let until = until.map(|text| parse_until(text, now)).transpose();
     let until = until.map_err(|error| WrongInput(format!("--until: {error}")))?;
-    let mut cluster = cluster_of(vm, connection, &format!("vm migrate {vm} {to}"))?;
+    let cluster = cluster_of(vm, connection, &format!("vm migrate {vm} {to}"))?;
+    let mut cluster = cluster.asking(Asks::with(manner(yes, &[vm])));
     let prospect = cluster.prospect(vm, to)?;
+    if matches!(&prospect, Prospect::Yes(outcome) if outcome.way == Way::Restart) {
+        cluster.check_move(vm, to)?;
+        eprintln!("warning: {vm} cannot migrate live. It is shut down, and started on {to}");
+        editing::agree(yes, "Go on?")?;
+    }
     let made = cluster.move_to(vm, to, &Wish { until, keeps: true, ..Wish::default() })?;
     editing::tell(&mut cluster);
     let end = made.end.unwrap_or_else(|| format!("`hafen vm migrate {vm} --clear`"));

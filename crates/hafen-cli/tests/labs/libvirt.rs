@@ -11,6 +11,7 @@ mod guests;
 mod hosts;
 mod leases;
 mod life;
+mod mistakes;
 mod recovery;
 mod storage;
 
@@ -119,6 +120,21 @@ fn full_leases_on_a_block_device_of_a_host_that_joined_later() {
 #[test]
 fn the_end_of_a_switch_over_adopts_guests() {
     adopt::at_the_end_of_a_switch_over();
+}
+
+#[test]
+fn full_what_a_definition_needs_is_checked_on_each_host() {
+    hosts::what_a_definition_needs_is_checked_on_each_host();
+}
+
+#[test]
+fn full_no_vm_runs_on_a_base_that_another_has_written() {
+    mistakes::no_vm_runs_on_a_base_that_another_has_written();
+}
+
+#[test]
+fn full_a_vm_that_cannot_fail_over_or_migrate_is_named() {
+    mistakes::a_vm_that_cannot_fail_over_or_migrate_is_named();
 }
 
 #[test]

@@ -82,7 +82,7 @@ fn a_block_job_is_recorded_until_it_is_seen_to_end() {
     );
     let stored = Guest::unpack(&copying.definition.packed()).expect("read");
     let [job] = &stored.disk_log.jobs[..] else { panic!("{}", stored.text) };
-    assert_eq!((&*job.target, &*job.from, &*job.to), ("vda", "/old", "/new"));
+    assert_eq!((&*job.target, &*job.from, &*job.to, job.is_ready), ("vda", "/old", "/new", true));
     for (has_switched, disk) in [(true, "vda /new qcow2"), (false, "vda /old raw")] {
         let settled = stored.with_job_ended(job, has_switched, None).expect("settled");
         assert_eq!((disks(&settled), settled.disk_log), (vec![disk.to_owned()], DiskLog::default()));

@@ -157,6 +157,33 @@ fn by_default_a_host_migrates_two_vms_at_a_time() {
 }
 
 #[test]
+fn a_vm_does_not_arrive_before_one_that_it_must_avoid_has_left() {
+    let mut world = running(&[]);
+    let change = |world: &mut World, constraints: &[String]| {
+        let edits = constraints
+            .iter()
+            .map(|xml| Edit::Create { section: "constraints".to_owned(), xml: xml.clone() })
+            .collect();
+        world.ask(
+            1,
+            Request::Change { edits, without_quorum: false, origin: "test".to_owned(), written: None },
+        );
+    };
+    let place = |vm: &str, host: &str, score: u32| {
+        format!(r#"<rsc_location id="{vm}-{host}" rsc="{vm}" node="{host}" score="{score}"/>"#)
+    };
+    let apart = r#"<rsc_colocation id="apart" rsc="plain" with-rsc="high" score="-INFINITY"/>"#.to_owned();
+    change(&mut world, &[place("plain", "host2", 100), apart]);
+    world.until("they are apart", |world| done(world, "migrate_from") == ["plain"] && settled(world, 2));
+    world.ran.clear();
+    world.agents.takes_ms = Some(5000);
+    change(&mut world, &[place("plain", "host3", 9000), place("high", "host2", 9000)]);
+    world.pass(3000);
+    assert_eq!(done(&world, "migrate_to"), ["plain"], "{}", world.story());
+    world.until("both have moved", |world| done(world, "migrate_from") == ["plain", "high"]);
+}
+
+#[test]
 fn every_host_shows_a_paused_vm_as_paused() {
     let mut world = running(&[]);
     world.input(HostId(1), Input::Copies(CopyResult::Ready));

@@ -5,6 +5,7 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use hafen_domain::{Guest, Need, Role};
 use hafen_operations::hypervisor::NewFile;
@@ -123,7 +124,14 @@ impl Files {
             }
             _ => format!("cannot create {path}: {error}"),
         })?;
-        fill(&file, wanted).map_err(|error| format!("cannot write {path}: {error}"))?;
+        let has_parts = |image: &&str| {
+            images::layers(image.as_ref(), wanted.is_qcow2).iter().flat_map(images::Layer::files).count() > 1
+        };
+        let written = match wanted.original.as_deref().filter(has_parts) {
+            Some(original) => flatten(original, path).and_then(|()| file.sync_all()),
+            None => fill(&file, wanted),
+        };
+        written.map_err(|error| format!("cannot write {path}: {error}"))?;
         self.made.push(scratch);
         Ok(())
     }
@@ -165,6 +173,14 @@ pub(super) fn reserve(file: &File, from: u64, to: u64) -> io::Result<()> {
     }
 }
 
+/// Copies a qcow2 image with its backing files into one. A copy that shared them would be ruined when the original commits into one.
+fn flatten(original: &str, path: &str) -> io::Result<()> {
+    let output =
+        Command::new("qemu-img").args(["convert", "-f", "qcow2", "-O", "qcow2", original, path]).output()?;
+    let why = || io::Error::other(String::from_utf8_lossy(&output.stderr).trim().to_owned());
+    output.status.success().then_some(()).ok_or_else(why)
+}
+
 fn fill(file: &File, wanted: &NewFile) -> io::Result<()> {
     let unreadable = |error| io::Error::other(format!("its original cannot be read: {error}"));
     let mut original = wanted.original.as_ref().map(File::open).transpose().map_err(unreadable)?;
@@ -195,7 +211,7 @@ mod tests {
 
     fn new_file(path: &Path, mib: u64, original: Option<&Path>) -> NewFile {
         let text = |path: &Path| path.display().to_string();
-        NewFile { path: text(path), mib, original: original.map(text), is_thin: false }
+        NewFile { path: text(path), mib, original: original.map(text), is_qcow2: false, is_thin: false }
     }
 
     #[test]

@@ -10,7 +10,7 @@ use hafen_vm::{DomainId, Listing, Pause, VmAgent, VmCopy, WatchedVm};
 use rustix::time::{ClockId, clock_gettime};
 
 use crate::deadline::Deadline;
-use crate::qemu::instance::Instance;
+use crate::qemu::instance::{Instance, Note};
 use crate::{identify, libvirt, qemu, xen};
 
 /// The timeout for the hypervisor, for a whole listing or for one pause.
@@ -77,7 +77,7 @@ impl Inventory {
         let paused = copies.iter().filter_map(|(id, (backend, copy))| match backend {
             Backend::Libvirt(name) => Some((id.clone(), libvirt::foreign::pause_of(name)?)),
             Backend::Xen(_) => (!copy.is_running && !copy.is_migrating).then(|| (id.clone(), Pause::Other)),
-            Backend::Qemu(_) => None,
+            Backend::Qemu(instance) => Some((id.clone(), instance.note(Note::Pause)?)),
         });
         let mut listing = Listing { unprotected, paused: paused.collect(), ..Listing::default() };
         if self.reader.is_some() {

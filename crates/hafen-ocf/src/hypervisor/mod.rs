@@ -142,7 +142,7 @@ fn about_disks(question: DiskQuestion) -> Result<Value, String> {
         DiskQuestion::SetBaseline(guest, baseline) => {
             json(Libvirt::of(&guest)?.set_baseline(&guest, &baseline))
         }
-        DiskQuestion::Overlays(guest) => json(Ok(overlays::newer(&guest))),
+        DiskQuestion::Overlays(guest) => json(Ok(overlays::newer(&guest.disks, &guest.disk_log))),
         DiskQuestion::Modified(source) => json(Ok(overlays::modified_ms(&source))),
         DiskQuestion::Busy => {
             let busy =

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use hafen_domain::Guest;
+use hafen_domain::{Disk, DiskLog};
 use hafen_operations::hypervisor::Overlay;
 
 use super::{images, real};
@@ -34,21 +34,17 @@ fn files_in(folder: &Path) -> impl Iterator<Item = (u64, PathBuf)> {
 
 /// The overlays that were changed after the disk below them, the newest of each disk first. They are looked for in the folders of the VM's
 /// present and earlier files.
-pub(crate) fn newer(guest: &Guest) -> Vec<Overlay> {
-    let written = guest.disks.iter().filter(|disk| disk.is_exclusive());
+pub(crate) fn newer(disks: &[Disk], log: &DiskLog) -> Vec<Overlay> {
+    let written = disks.iter().filter(|disk| disk.is_exclusive());
     let disks: Vec<_> = written
         .filter_map(|disk| Some((disk, real(&disk.source).ok()?, modified_ms(&disk.source)?)))
         .collect();
-    let earlier =
-        guest.disk_log.retired().filter_map(|(file, _)| fs::canonicalize(Path::new(file).parent()?).ok());
+    let earlier = log.retired().filter_map(|(file, _)| fs::canonicalize(Path::new(file).parent()?).ok());
     let folders: BTreeSet<PathBuf> =
         disks.iter().filter_map(|(_, path, _)| Some(path.parent()?.to_owned())).chain(earlier).collect();
     let mut files: Vec<_> = folders.iter().flat_map(|folder| files_in(folder)).collect();
     files.retain(|(at_ms, path)| {
-        guest
-            .disk_log
-            .retired()
-            .all(|(file, until_ms)| *at_ms > until_ms || real(file).ok().as_ref() != Some(path))
+        log.retired().all(|(file, until_ms)| *at_ms > until_ms || real(file).ok().as_ref() != Some(path))
     });
     files.sort_by(|one, other| other.cmp(one));
     let mut found = Vec::new();
@@ -65,9 +61,24 @@ pub(crate) fn newer(guest: &Guest) -> Vec<Overlay> {
     found
 }
 
+/// The backing files of a disk that were changed after it.
+pub(crate) fn newer_bases(disk: &Disk) -> Vec<PathBuf> {
+    let Some((image, at_ms)) =
+        real(&disk.source).ok().zip(modified_ms(&disk.source)).filter(|_| disk.is_qcow())
+    else {
+        return Vec::new();
+    };
+    images::bases(&image)
+        .into_iter()
+        .filter(|base| modified_ms(&base.to_string_lossy()) > Some(at_ms))
+        .collect()
+}
+
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
+
+    use hafen_domain::Guest;
 
     use super::*;
 
@@ -83,6 +94,7 @@ mod tests {
             "<domain type='kvm'><name>a</name><memory>65536</memory><devices><disk><source file='{}'/><target dev='vda'/></disk></devices></domain>",
             base.display()
         );
+        let newer = |guest: &Guest| newer(&guest.disks, &guest.disk_log);
         let guest = Guest::parse(&xml).expect("a domain");
         touch(&base, 20);
         images::tests::qcow2(&top, "base", "");

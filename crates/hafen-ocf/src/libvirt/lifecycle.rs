@@ -8,12 +8,11 @@ use super::guest::{Guest, Sight};
 use super::identity::{Definition, Identity};
 use super::parameters::Driver;
 use super::state::{Presence, State};
-use super::wire::CallError;
 use super::{disks, naming, qemu, xen};
 use crate::deadline::Deadline;
 use crate::operation::stored_definition;
 use crate::outcome::{AgentError, OcfCode};
-use crate::{cluster, monitor_scripts};
+use crate::{cluster, image_locks, monitor_scripts};
 
 /// A guest that still boots misses the power button, so it is pressed again after this time.
 const BUTTON_INTERVAL: Duration = Duration::from_secs(5);
@@ -23,8 +22,6 @@ const FORCE_RESERVE: Duration = Duration::from_secs(30);
 const FREED_PER_SECOND: u64 = 4 << 30;
 /// A stop gives up this long before its timeout at most, to report why.
 const REPORT_RESERVE: Duration = Duration::from_secs(5);
-/// The pause between two tries to start a VM whose image is locked.
-const LOCK_INTERVAL: Duration = Duration::from_secs(3);
 /// libvirt's Xen driver reports a guest that reboots as off, between the end of one domain and the start of the next.
 const XEN_REBOOT_WAIT: Duration = Duration::from_secs(10);
 const SCRIPT_INTERVAL: Duration = Duration::from_secs(1);
@@ -47,11 +44,18 @@ pub(super) fn start(guest: &mut Guest) -> Result<(), AgentError> {
         guest.destroy(&mut sight)?;
         let (mut client, _) = sight.libvirt.map_err(AgentError::generic)?;
         if let Ok(defined) = hafen_domain::Guest::of_running(&definition.xml) {
-            cluster::refuse_stale_disks(&guest.parameters.resource, &defined, is_stored)?;
+            cluster::refuse_stale_disks(
+                &guest.parameters.resource,
+                &defined.disks,
+                &defined.disk_log,
+                is_stored,
+            )?;
         }
         // Paused: a libvirtd that hangs may create it after the cluster has started it elsewhere.
         let xml = hafen_domain::keeping_tpm_state(&definition.xml).unwrap_or(definition.xml);
-        let domain = create_when_unlocked(guest, &mut client, &xml)?;
+        let domain = image_locks::when_unlocked(&guest.operation, guest.deadline, || {
+            create_paused(guest, &mut client, &xml)
+        })?;
         if let Err(why) = disks::begin_baseline(&mut client, &domain) {
             eprintln!("WARNING: cannot note the hardware of {}: {why}", domain.name);
         }
@@ -69,28 +73,13 @@ pub(super) fn start(guest: &mut Guest) -> Result<(), AgentError> {
     }
 }
 
-/// An NFS server keeps a dead host's locks until its lease ends, by default 90 s. That is longer than a failover, and the same on all hosts.
-fn create_when_unlocked(guest: &Guest, client: &mut Client, xml: &str) -> Result<Domain, AgentError> {
-    loop {
-        match client.until(guest.deadline).create_paused(xml) {
-            Err(CallError::Refused { text, .. }) if is_locked(&text) => {
-                if guest.deadline.left() < 2 * LOCK_INTERVAL + guest.operation.timeout / 10 {
-                    return Err(AgentError::generic(format!(
-                        "an image is still locked by another process or host: {text}"
-                    )));
-                }
-                thread::sleep(LOCK_INTERVAL);
-            }
-            outcome => return Ok(outcome?),
-        }
-    }
-}
-
-/// Whether an error is about one of QEMU's or virtlockd's locks. libvirt has no code for the first.
-fn is_locked(error: &str) -> bool {
-    ["Is another process using the image", "Failed to lock byte", "resource busy: Lockspace resource"]
-        .iter()
-        .any(|words| error.contains(words))
+fn create_paused(guest: &Guest, client: &mut Client, xml: &str) -> Result<Domain, AgentError> {
+    let offset = qemu::log_length(&guest.identity);
+    client.until(guest.deadline).create_paused(xml).map_err(|error| {
+        let has_run = qemu::log_length(&guest.identity) != offset;
+        let logged = has_run.then(|| qemu::start_error(&guest.identity, offset, guest.deadline)).flatten();
+        AgentError::generic(logged.map_or_else(|| error.to_string(), |logged| format!("{logged} ({error})")))
+    })
 }
 
 /// How long before a stop's timeout the VM is powered off, and how long before it the agent gives up. A failed stop fences the host, so

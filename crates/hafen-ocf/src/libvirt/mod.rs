@@ -61,7 +61,11 @@ fn act(action: &str) -> Result<i32, AgentError> {
             }
             return lifecycle::monitor(&guest, is_probe).map(OcfCode::exit_status);
         }
-        "start" => verdict.and_then(|()| lifecycle::start(&mut guest))?,
+        "start" => {
+            Parameters::from_variables(crate::values::identifying).1?;
+            verdict.unwrap_or_else(|error| eprintln!("WARNING: {error}"));
+            lifecycle::start(&mut guest)?;
+        }
         "stop" => lifecycle::stop(&mut guest)?,
         "migrate_to" => verdict.and_then(|()| migration::migrate_to(&guest))?,
         "migrate_from" => migration::migrate_from(&guest)?,

@@ -2,7 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use hafen_cib::Document;
@@ -18,6 +18,8 @@ pub(super) const STATUS_DIR: &str = "/run/libvirt/qemu";
 const LOG_DIR: &str = "/var/log/libvirt/qemu";
 /// How much of the end of a domain's log is read.
 const LOG_BYTES: u64 = 16 << 10;
+/// How long a failed start waits for QEMU's message in the log.
+const LOG_WAIT: Duration = Duration::from_secs(2);
 /// A status file has the domain's state within this many bytes.
 const STATUS_HEAD_BYTES: u64 = 1024;
 /// How long QEMU gets to flush its disks before it is killed.
@@ -207,15 +209,42 @@ pub(super) fn has_migration() -> bool {
     })
 }
 
+fn log_file(identity: &Identity) -> PathBuf {
+    Path::new(LOG_DIR).join(format!("{}.log", identity.name))
+}
+
+pub(super) fn log_length(identity: &Identity) -> u64 {
+    log_file(identity).metadata().map_or(0, |file| file.len())
+}
+
+/// The end of a domain's log, at most from this offset on. One beyond its end means that the log was rotated.
+fn log_end(identity: &Identity, offset: u64) -> io::Result<String> {
+    let mut file = File::open(log_file(identity))?;
+    let length = file.metadata()?.len();
+    file.seek(SeekFrom::Start(length.saturating_sub(LOG_BYTES).max(if offset > length {
+        0
+    } else {
+        offset
+    })))?;
+    let mut end = Vec::new();
+    file.take(LOG_BYTES).read_to_end(&mut end)?;
+    Ok(String::from_utf8_lossy(&end).into_owned())
+}
+
+/// Why the QEMU that was started when the log had this length has ended. libvirt often reports only that its monitor has closed,
+/// because virtlogd writes the reason a moment later.
+pub(super) fn start_error(identity: &Identity, offset: u64, deadline: Deadline) -> Option<String> {
+    deadline.at_most(LOG_WAIT).poll(|| {
+        let log = log_end(identity, offset).ok()?;
+        let is_error = |line: &&str| line.contains(" qemu-system-") && !line.contains("warning: ");
+        Some(log.lines().skip_while(|line| !is_error(line)).take(2).collect::<Vec<_>>().join(" "))
+            .filter(|text| !text.is_empty())
+    })
+}
+
 /// Whether a domain that is gone ended by a migration. It may also have run on here and crashed.
 pub(super) fn has_migrated(identity: &Identity) -> bool {
-    let read = || -> io::Result<Vec<u8>> {
-        let mut file = File::open(Path::new(LOG_DIR).join(format!("{}.log", identity.name)))?;
-        file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(LOG_BYTES)))?;
-        let mut end = Vec::new();
-        file.take(LOG_BYTES).read_to_end(&mut end).map(|_| end)
-    };
-    read().is_ok_and(|end| ends_with_migration(&String::from_utf8_lossy(&end)))
+    log_end(identity, 0).is_ok_and(|end| ends_with_migration(&end))
 }
 
 fn ends_with_migration(log: &str) -> bool {

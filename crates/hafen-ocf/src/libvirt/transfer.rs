@@ -65,7 +65,7 @@ fn explain(guest: &Guest, error: CallError, progress: &Progress) -> String {
             format!("{text}. If all hosts do share its disks, set assume_shared_storage=true")
         }
         CallError::Refused { text, .. } if progress.sent_bytes == 0 => {
-            format!("{text}. `hafen check` tests the channel")
+            format!("{text}. `hafen vm hosts` checks the target, and `hafen check` tests the channel")
         }
         other => other.to_string(),
     }

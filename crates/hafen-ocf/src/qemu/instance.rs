@@ -98,6 +98,8 @@ pub enum Note {
     Outgoing,
     /// `true`: the cluster paused this copy, because somebody started it while the VM ran on another host.
     Foreign,
+    /// The [`hafen_vm::Pause`] that the last monitor found.
+    Pause,
 }
 
 impl Note {
@@ -107,6 +109,7 @@ impl Note {
             Self::Arrival => "arrival.json",
             Self::Outgoing => "outgoing.json",
             Self::Foreign => "foreign.json",
+            Self::Pause => "pause.json",
         }
     }
 }
@@ -237,6 +240,7 @@ impl Instance {
         self.remove_note(Note::Launch)?;
         self.remove_note(Note::Outgoing)?;
         self.remove_note(Note::Foreign)?;
+        self.remove_note(Note::Pause)?;
         let left = ["control.sock", "monitor.sock", "serial.sock", "screen.sock", "process"];
         left.into_iter().try_for_each(|name| self.remove_file(name))
     }

@@ -3,18 +3,20 @@
 use std::process::Child;
 use std::time::Duration;
 
+use hafen_domain::{Disk, DiskLog};
 use hafen_sys::ProcessIdentity;
+use hafen_vm::Pause;
 use serde_json::Value;
 
 use super::command::Arrival;
 use super::instance::{Instance, Launch, Note, Sight, has_ended};
 use super::migration::{self, Settlement};
 use super::parameters::Parameters;
-use crate::accel;
 use crate::deadline::Deadline;
 use crate::operation::Operation;
 use crate::outcome::{AgentError, OcfCode};
 use crate::qmp::{Qmp, QmpError};
+use crate::{accel, cluster, image_locks};
 
 /// The most that a monitor waits for QEMU unless told otherwise.
 const QMP_LIMIT: Duration = Duration::from_secs(20);
@@ -49,7 +51,7 @@ pub(crate) fn meaning(run_state: &str, incoming: bool) -> Meaning {
         "inmigrate" => Meaning::NotHere("QEMU waits for a guest to arrive by live migration"),
         "shutdown" => Meaning::NotHere("the guest has shut down"),
         "postmigrate" => Meaning::SentAway,
-        "paused" => Meaning::Broken("paused by someone: resume it, or stop and start it"),
+        "paused" => Meaning::Broken("paused"),
         "prelaunch" => Meaning::Broken("not started yet"),
         "internal-error" => Meaning::Broken("stopped by an internal error of QEMU or KVM"),
         "io-error" => Meaning::Broken("stopped because a disk failed or is full"),
@@ -74,14 +76,22 @@ pub(crate) fn monitor(parameters: &Parameters, operation: &Operation) -> Result<
         Sight::Seen(_, run_state, mut qmp) => match meaning(&run_state, instance.must_not_run(&run_state)) {
             // A restart would lose the unwritten data, and find the storage as full. QEMU pauses the guest again until there is space.
             Meaning::Broken(_) if run_state == "io-error" && lacks_only_space(&mut qmp, deadline) => {
+                note_pause(&instance, Pause::IoError);
                 let _ = qmp.execute("cont", Value::Null, deadline);
                 Err(AgentError::new(
                     OcfCode::Degraded,
                     "the VM is paused because its storage is full. It continues when there is space",
                 ))
             }
-            // A foreign copy that runs again is adopted.
-            Meaning::Running => instance.remove_note(Note::Foreign).map(|()| OcfCode::Success),
+            Meaning::Broken(_) if run_state == "paused" => {
+                note_pause(&instance, Pause::User);
+                Ok(OcfCode::Success)
+            }
+            Meaning::Running => {
+                instance.remove_note(Note::Pause)?;
+                // A foreign copy that runs again is adopted.
+                instance.remove_note(Note::Foreign).map(|()| OcfCode::Success)
+            }
             Meaning::NotHere(why) => {
                 eprintln!("INFO: {}: {why}", parameters.name);
                 Ok(OcfCode::NotRunning)
@@ -91,6 +101,13 @@ pub(crate) fn monitor(parameters: &Parameters, operation: &Operation) -> Result<
                 Err(AgentError::generic(format!("the guest is {why} (QEMU calls it '{run_state}')")))
             }
         },
+    }
+}
+
+/// The note is only for the status, so a full disk must not fail the monitor.
+fn note_pause(instance: &Instance, pause: Pause) {
+    if let Err(error) = instance.write_note(Note::Pause, &pause) {
+        eprintln!("WARNING: {error}");
     }
 }
 
@@ -136,12 +153,15 @@ pub(crate) fn start(parameters: &Parameters, operation: &Operation) -> Result<Oc
         }
     }
     instance.clean()?;
+    let disks: Vec<_> = parameters.disks.iter().map(|file| Disk::raw("", &file.to_string_lossy())).collect();
+    cluster::refuse_stale_disks(&parameters.name, &disks, &DiskLog::default(), false)?;
     // From here on nobody may be told that a guest never ran here.
     instance.remove_note(Note::Arrival)?;
     let accel = accel::choose(parameters)?;
     let launch = Launch { parameters: parameters.clone(), accel };
-    let child = instance.launch(&launch, Arrival::Boot)?;
-    await_running(&instance, child, deadline)?;
+    image_locks::when_unlocked(operation, deadline, || {
+        await_running(&instance, instance.launch(&launch, Arrival::Boot)?, deadline)
+    })?;
     Ok(OcfCode::Success)
 }
 

@@ -16,9 +16,9 @@ const ACTIONS: [(&str, u32, Option<u32>); 7] = [
 
 const LONG: &str = "Runs a virtual machine in QEMU.
 
-start is done when QEMU runs the guest, not when the guest has booted. stop presses the ACPI power button and uses force when the guest does not end in time.
+start is done when QEMU runs the guest, not when the guest has booted. It waits for an image that is locked, and refuses a disk that has a newer overlay. stop presses the ACPI power button and uses force when the guest does not end in time.
 
-monitor: 0 when the guest runs (also while it sleeps, or in the pause of a live migration); 7 when there is no QEMU, when it only waits for a guest to arrive, or when the guest has ended; 1 when QEMU runs but does not answer, or its guest is paused, panicked, or stopped by an I/O or internal error: the reason says which. A guest that a live migration left behind in a paused QEMU is settled by a monitor: the receiver on the other host says whether it runs there; if it does not and never will, it goes on here.
+monitor: 0 when the guest runs (also while it sleeps, is paused by a user, or is in the pause of a live migration); 190 when it is paused because its storage is full; 7 when there is no QEMU, when it only waits for a guest to arrive, or when the guest has ended; 1 when QEMU runs but does not answer, or its guest has panicked, or is stopped by another I/O error or an internal error: the reason says which. A guest that a live migration left behind in a paused QEMU is settled by a monitor: the receiver on the other host says whether it runs there; if it does not and never will, it goes on here.
 
 Live migration needs the same paths on both hosts and a receiver (hafen ocf qemu-receiver MIGRATE_DIR/NODE.sock) on the target. The guest runs on the target only once it is paused here for good; if anything fails before, it goes on here.";
 

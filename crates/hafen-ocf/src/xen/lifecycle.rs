@@ -52,7 +52,12 @@ pub(super) fn start(guest: &Guest<'_>, config: &Config, stored: Option<String>) 
             );
             // Only libvirt's definitions can record a choice.
             defined.map_or(Ok(()), |defined| {
-                cluster::refuse_stale_disks(&guest.parameters.resource, &defined, false)
+                cluster::refuse_stale_disks(
+                    &guest.parameters.resource,
+                    &defined.disks,
+                    &defined.disk_log,
+                    false,
+                )
             })?;
             create(guest, config)?;
         }

@@ -66,6 +66,8 @@ fn act(action: &str) -> Result<i32, AgentError> {
             return Ok(found.exit_status());
         }
         "start" => {
+            validity.unwrap_or_else(|error| eprintln!("WARNING: {error}"));
+            let (_, validity) = Parameters::from_variables(crate::values::identifying);
             let config =
                 validity.and_then(|()| lifecycle::validate(&parameters, stored_definition(has_no_file)?, xl));
             let config = config.inspect_err(|_| notes.try_write(Note::Nameless, ""))?;

@@ -9,7 +9,7 @@ use super::message::utc;
 use super::{Alert, Ledger, Severity, Status};
 use crate::picture::is_fence_device;
 use crate::problems::names;
-use crate::{Condition, Picture, Problem, Urgency, failure_words, fencing_words, problems};
+use crate::{Condition, Picture, Problem, Urgency, dangers_of, failure_words, fencing_words, problems};
 
 const HOST: &str = "host-lost";
 const RESOURCE: &str = "resource-failed";
@@ -69,7 +69,8 @@ fn was_shut_down(host: &HostReport) -> bool {
 fn defects(host: &HostReport) -> Vec<String> {
     let down = host.links.iter().filter(|link| !link.connected);
     let down = down.map(|link| format!("link {} is down", link.link));
-    down.chain((!host.reason.is_empty()).then(|| host.reason.clone())).collect()
+    let dangers = dangers_of(host).map(str::to_owned);
+    down.chain((!host.reason.is_empty()).then(|| host.reason.clone())).chain(dangers).collect()
 }
 
 fn firing(is_critical: bool, summary: String, details: Vec<String>) -> Alert {

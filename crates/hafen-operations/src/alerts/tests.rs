@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_cib::Cib;
 use hafen_protocol::Now;
-use hafen_protocol::client::{HostReport, LinkReport, ProtectionGap, StatusReport};
+use hafen_protocol::client::{HostReport, LinkReport, ProtectionGap, ResourceReport, StatusReport};
 
 use super::causes::START_GRACE_MS;
 use super::outbox::{AGE_MAXIMUM_MS, QUEUE_MAXIMUM};
@@ -260,6 +260,30 @@ fn states_that_last_are_reported() {
     assert_eq!(world.pass(60), ["RESOLVED: vm0 runs on c (and 4 more)"]);
     world.picture.status.hosts[1].links.push(LinkReport { link: 1, ..Default::default() });
     assert_eq!(world.pass(60), ["WARNING: b is degraded: link 1 is down"]);
+}
+
+#[test]
+fn a_danger_on_a_host_and_a_vm_that_waits_for_space_are_reported_until_they_end() {
+    let mut world = World::new(1);
+    world.picture.status.hosts[1].attributes.insert(crate::HOST_DANGERS.into(), "Pacemaker runs".into());
+    assert_eq!(world.pass(60), ["WARNING: b is degraded: Pacemaker runs"]);
+    world.picture.status.hosts[1].attributes.clear();
+    assert_eq!(world.pass(600), ["RESOLVED: b is healthy again"]);
+
+    let paused = Some(hafen_vm::Pause::IoError);
+    world.picture.status.resources.push(ResourceReport {
+        id: "vm0".into(),
+        hosts: vec!["b".into()],
+        paused,
+        ..Default::default()
+    });
+    let subjects = world.pass(60);
+    assert!(
+        matches!(&subjects[..], [one] if one.starts_with("CRITICAL: vm0 is paused on b")),
+        "{subjects:?}"
+    );
+    world.picture.status.resources.clear();
+    assert_eq!(world.pass(600), ["RESOLVED: vm0 is no longer paused"]);
 }
 
 #[test]

@@ -244,6 +244,7 @@ impl Cluster {
                         path: path.clone(),
                         mib: *mib,
                         original: None,
+                        is_qcow2: false,
                         is_thin: wish.storage.is_thin,
                     });
                     path
@@ -331,14 +332,34 @@ impl Cluster {
             copies.push((old.clone(), path));
         }
         let guest = original.cloned(name, &copies, identities()).map_err(Failure::Machine)?;
+        let is_qcow2 =
+            |file: &str| original.disks.iter().any(|disk| disk.source == file && disk.format == "qcow2");
         let files: Vec<_> = copies
             .into_iter()
-            .map(|(old, path)| NewFile { path, mib: 0, original: Some(old), is_thin: storage.is_thin })
+            .map(|(old, path)| NewFile {
+                path,
+                mib: 0,
+                is_qcow2: is_qcow2(&old),
+                original: Some(old),
+                is_thin: storage.is_thin,
+            })
             .collect();
         let fit = change.fit_new(&guest, &files)?;
         change.judge(name, &guest, &fit, restrict)?;
         change.original = Some(vm.to_owned());
+        let id = guest.id();
         change.add_new(guest, &fit, files, &[("target-role", "Stopped")])?;
+        if let Some((from, to)) =
+            change.base.resource(vm).zip(change.work.resource(&id).map(|one| one.element().node()))
+        {
+            let is_own = |name: &str| {
+                ["name", "config", "xmfile", "uri", "assume_shared_storage", "monitor_scripts"]
+                    .contains(&name)
+            };
+            for (name, value) in from.instance_attributes().into_iter().filter(|(name, _)| !is_own(name)) {
+                crate::capacity::set_value(&mut change.work, to, "instance_attributes", name, value);
+            }
+        }
         self.foresee(change)
     }
 }

@@ -118,6 +118,9 @@ impl Prepared {
         keep: &str,
     ) -> Result<(Guest, String), Failure> {
         if let Some(job) = old.disk_log.jobs.iter().find(|job| job.from == keep || job.to == keep) {
+            if job.to == keep && !job.is_ready {
+                self.lines.push(format!("Warning: {keep} was not seen to be complete. Keep it only if virsh has reported the pivot."));
+            }
             let left = if job.to == keep { &job.from } else { &job.to };
             let modified_ms = self.hosts.ask(home, &Question::Disks(DiskQuestion::Modified(left.clone())))?;
             return Ok((

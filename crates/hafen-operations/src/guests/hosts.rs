@@ -204,9 +204,35 @@ impl Hosts {
 
     /// Refuses a guest that has a disk, MAC address, UUID or port of another one.
     pub(super) fn must_be_unique(&mut self, cib: &Cib, home: &str, guest: &Guest) -> Result<(), Failure> {
-        let (others, name) = (self.others(cib, &guest.name), &guest.name);
+        let others = self.others(cib, &guest.name);
         let disks = others.iter().flat_map(|(_, other)| &other.disks).chain(&guest.disks);
         let footprints = self.footprints(home, disks)?;
+        self.must_differ(cib, guest, &others, &footprints)
+    }
+
+    /// What the stored definitions have come to share, as by `virsh attach-disk` or `blockcommit`.
+    pub(super) fn conflicts(&mut self, cib: &Cib) -> Result<Vec<String>, Failure> {
+        let all: Vec<_> = all_stored(cib).collect();
+        let Some(host) = self.all.first().map(|host| host.name().to_owned()).filter(|_| !all.is_empty())
+        else {
+            return Ok(Vec::new());
+        };
+        let footprints = self.footprints(&host, all.iter().flat_map(|(_, guest)| &guest.disks))?;
+        let verdicts = all
+            .iter()
+            .enumerate()
+            .map(|(at, (_, guest))| self.must_differ(cib, guest, &all[..at], &footprints));
+        Ok(verdicts.filter_map(Result::err).map(|failure| failure.to_string()).collect())
+    }
+
+    fn must_differ(
+        &self,
+        cib: &Cib,
+        guest: &Guest,
+        others: &[(String, Guest)],
+        footprints: &BTreeMap<String, Footprint>,
+    ) -> Result<(), Failure> {
+        let name = &guest.name;
         let both = |one: &str, other: &str| footprints.get(one).zip(footprints.get(other));
         let overlap =
             |one: &str, other: &str| both(one, other).is_some_and(|(one, other)| one.overlaps(other));

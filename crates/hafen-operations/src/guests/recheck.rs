@@ -20,6 +20,10 @@ use crate::cluster::now;
 use crate::hypervisor::{Found, INCOMPATIBLE_CPU};
 use crate::{Cluster, Failure, Transient, merged, reconfigured};
 
+/// The attribute with what the last check has found wrong with VMs, a sentence in each line.
+pub const VM_TROUBLES: &str = "#vm-troubles";
+/// Limit of those lines.
+const TROUBLES_MAXIMUM: usize = 20;
 /// Limit of the letters in the reason of an obstacle.
 const REASON_LETTERS_MAXIMUM: usize = 300;
 
@@ -97,6 +101,23 @@ impl Prepared {
         }
     }
 
+    /// Why no other host could take a running VM over. A passed-through device is a tie that its owner has chosen.
+    fn why_tied(&self, subject: &Subject, answers: &Answers) -> Option<String> {
+        let (home, _) = subject.running.as_ref()?;
+        let fit =
+            self.reference(subject, answers).filter(|fit| fit.unfit().len() + 1 == self.hosts.all.len())?;
+        let is_chosen = fit.ties.keys().any(|(need, _)| matches!(need, Need::Device(_)));
+        let ((need, how), hosts) =
+            fit.ties.iter().find(|((need, _), _)| !need.is_for_migration() && !is_chosen)?;
+        let (id, hosts) = (&subject.vm.id, hosts.join(", "));
+        Some(format!(
+            "{id} cannot fail over from {home}: on {hosts}, {} {}. {}",
+            need.subject(),
+            how.text(),
+            need.fix()
+        ))
+    }
+
     /// Frees a VM of the storage that an edit has left, once no running guest can use it.
     fn release_old_storage(&self, subject: &Subject, answers: &Answers, work: &mut Cib) -> Option<()> {
         let (id, definition) = (&subject.vm.id, &subject.definition);
@@ -158,6 +179,7 @@ impl Cluster {
         let mut change = self.prepare()?;
         let subjects = change.subjects();
         let mut obstacles: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        let mut troubles = change.hosts.conflicts(&change.base)?;
         let mut released = change.base.clone();
         for hypervisor in [Hypervisor::Kvm, Hypervisor::LibvirtXen, Hypervisor::Xl] {
             let own: Vec<&Subject> =
@@ -175,33 +197,14 @@ impl Cluster {
                         .or_default()
                         .extend(change.obstacles(subject, &answers).iter().map(Obstacle::line));
                 }
+                troubles.extend(change.why_tied(subject, &answers));
                 if subject.is_stored {
                     change.update_bans(subject, &answers);
                     change.release_old_storage(subject, &answers, &mut released);
                 }
             }
         }
-        for host in self
-            .running()?
-            .status()?
-            .hosts
-            .iter()
-            .filter(|host| change.hosts.all.iter().any(|one| one.name() == host.name))
-        {
-            let value = obstacles
-                .get(host.name.as_str())
-                .map(|lines| lines.join("\n"))
-                .filter(|text| !text.is_empty());
-            if value.as_ref() != host.attributes.get(MIGRATION_OBSTACLES) {
-                let (host, value) = (Some(host.name.as_str()), value.as_deref());
-                self.set_transient(&Transient {
-                    host,
-                    name: MIGRATION_OBSTACLES,
-                    value,
-                    ..Transient::default()
-                })?;
-            }
-        }
+        self.publish_findings(&change, &obstacles, &troubles)?;
         self.commit_if_harmless(&change.base, &change.work)?;
         self.commit_if_harmless(&change.base, &released)?;
         let has_lacking =
@@ -219,6 +222,29 @@ impl Cluster {
         change.update_sizes(&stored);
         self.commit_if_harmless(&change.base, &change.work)?;
         Ok(has_lacking)
+    }
+
+    /// Sets the attributes of the hosts that were checked. The first of them gets the troubles.
+    fn publish_findings(
+        &mut self,
+        change: &Prepared,
+        obstacles: &BTreeMap<&str, Vec<String>>,
+        troubles: &[String],
+    ) -> Result<(), Failure> {
+        let one_line = |text: &String| text.replace(char::is_control, " ");
+        let mut troubles: Vec<String> = troubles.iter().take(TROUBLES_MAXIMUM).map(one_line).collect();
+        let hosts = self.running()?.status()?.hosts;
+        for host in hosts.iter().filter(|host| change.hosts.all.iter().any(|one| one.name() == host.name)) {
+            let own = obstacles.get(host.name.as_str()).cloned().unwrap_or_default();
+            for (name, lines) in [(MIGRATION_OBSTACLES, own), (VM_TROUBLES, std::mem::take(&mut troubles))] {
+                let value = Some(lines.join("\n")).filter(|text| !text.is_empty());
+                if value.as_ref() != host.attributes.get(name) {
+                    let (host, value) = (Some(host.name.as_str()), value.as_deref());
+                    self.set_transient(&Transient { host, name, value, ..Transient::default() })?;
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Makes the changes from `base` to `work`, unless they would interrupt something.

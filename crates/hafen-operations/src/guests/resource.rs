@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use hafen_cib::views::{Resource, ResourceKind};
 use hafen_cib::{Cib, Element};
-use hafen_domain::{Guest, Hypervisor, Need};
+use hafen_domain::{Guest, Hypervisor, Need, Role};
 use hafen_scheduler::capacity::{CPU, Capacity, MEMORY};
 use hafen_scheduler::explain::names;
 use hafen_scheduler::{parameters_digest, preview};
@@ -85,6 +85,7 @@ impl Prepared {
                 fit.words()
             ));
         }
+        self.check_formats(guest, fit)?;
         let mut sized = self.work.clone();
         let able = self.hosts.all.iter().filter(|host| {
             host.facts.hypervisors.contains(&guest.hypervisor) && !unfit.contains(host.name())
@@ -115,6 +116,34 @@ impl Prepared {
             ));
         }
         self.hosts.must_be_unique(&self.work, &fit.home, guest)
+    }
+
+    /// Compares the format of each image with the one in the definition. That of a device is not known.
+    fn check_formats(&mut self, guest: &Guest, fit: &Fit) -> Result<(), Failure> {
+        for disk in &guest.disks {
+            let offer = fit.offers.get(&Need::Path(Role::Disk, disk.source.clone()));
+            let Some(offer) =
+                offer.filter(|offer| !offer.path.is_empty() && !offer.path.starts_with("/dev/"))
+            else {
+                continue;
+            };
+            let (name, file) = (&guest.name, &disk.source);
+            match (disk.format.as_str(), offer.format.as_str()) {
+                ("raw" | "qcow2", "folder") => {
+                    return refuse(format!("{name} cannot run: its disk {file} is a folder"));
+                }
+                ("qcow2", "raw") => {
+                    return refuse(format!(
+                        "{name} cannot run: its definition says that {file} is qcow2, and it is not"
+                    ));
+                }
+                ("raw", "qcow2") => self
+                    .lines
+                    .push(format!("Warning: {name} opens {file} as raw, although it looks like qcow2.")),
+                _ => {}
+            }
+        }
+        Ok(())
     }
 
     pub(super) fn why_immovable(&self, guest: &Guest, fit: &Fit) -> Option<String> {

@@ -90,4 +90,6 @@ fn a_vm_gets_its_agents_timeouts_unless_it_has_its_own() {
         [start_ms("libvirt", ""), start_ms("libvirt", own), start_ms("ping", "")],
         [180_000, 30_000, 60_000]
     );
+    // The agent ends a migration that makes no progress.
+    assert_eq!(hafen_cib::views::vm_timeout_ms("hafen", "libvirt", "migrate_to"), 24 * 3_600_000);
 }

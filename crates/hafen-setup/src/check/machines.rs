@@ -52,6 +52,13 @@ fn definitions(survey: &Survey, lines: &mut Lines) {
             );
             lines.warning(Topic::Machines, what, "Restore the file, or mount the storage that holds it");
         }
+        if !facts.lasting_locks.is_empty() {
+            let what = format!(
+                "{host} has disks of {} on NFS 3 with locks, which outlast its failure",
+                names(&facts.lasting_locks)
+            );
+            lines.warning(Topic::Machines, what, "Mount them with NFS 4, or with the option nolock");
+        }
         if !facts.defined_twice.is_empty() {
             let what =
                 format!("`virsh start` on {host} can run a second copy of {}", names(&facts.defined_twice));

@@ -32,6 +32,8 @@ pub struct VmFacts {
     pub xendomains_interferes: bool,
     /// The resources of which xendomains has a saved image.
     pub saved_images: Vec<String>,
+    /// The resources with a disk on a mount whose locks outlast a dead host.
+    pub lasting_locks: Vec<String>,
 }
 
 /// How libvirt is set up on a host.
@@ -74,8 +76,13 @@ pub(super) fn gather(host: &Host, guests: &[Guest], targets: &[String]) -> Resul
         let pv = Some(ids(Guest::is_pv)).filter(|pv| !pv.is_empty() && lacks_shadow_paging(&host));
         let mut autostart = BTreeSet::from_iter(ids(|guest, paths| guest.autostart(paths).is_some()));
         autostart.extend(xen_autostart::of(&host.paths, &guests)?.into_iter().map(|(vm, _)| vm.id.clone()));
+        let mounts = crate::site::mounts();
+        let is_locked = |guest: &&Guest| {
+            guest.disks(&host.paths).iter().any(|disk| hafen_site::pools::has_lasting_locks(disk, &mounts))
+        };
         Ok(VmFacts {
             libvirt,
+            lasting_locks: guests.iter().filter(is_locked).map(|guest| guest.id.clone()).collect(),
             agents: agents(&host.paths),
             autostart: Vec::from_iter(autostart),
             undefined: ids(Guest::lacks_definition),
@@ -150,6 +157,12 @@ fn host_uuid(paths: &Paths, settings: &Settings) -> Option<String> {
     let set = settings.daemon.get("host_uuid").map(str::to_owned);
     let uuid = set.or_else(|| fs::read_to_string(paths.at(source)).ok())?;
     Some(uuid.trim().replace('-', "").to_lowercase())
+}
+
+/// The guests on this host that have no lease although leases are on.
+pub(crate) fn guests_without_lease(paths: &Paths) -> Vec<String> {
+    let has_leases = Settings::load(paths).is_ok_and(|settings| settings.leases().is_some());
+    if has_leases { older_than_virtlockd(paths) } else { Vec::new() }
 }
 
 fn older_than_virtlockd(paths: &Paths) -> Vec<String> {

@@ -60,6 +60,14 @@ impl Guest {
         Some(String::from_utf8_lossy(&bytes).into_owned())
     }
 
+    /// The paths of the disks that it writes.
+    pub(super) fn disks(&self, paths: &Paths) -> Vec<String> {
+        let guest = self.text(paths).and_then(|text| hafen_domain::Guest::parse(&text).ok());
+        let written =
+            guest.into_iter().flat_map(|guest| guest.disks).filter(hafen_domain::Disk::is_exclusive);
+        written.map(|disk| disk.source).collect()
+    }
+
     fn domain(&self, paths: &Paths) -> Option<Document> {
         Document::parse(&self.text(paths)?).ok()
     }

@@ -24,6 +24,7 @@ use hafen_cib::Cib;
 use serde::{Deserialize, Serialize};
 
 pub use autostart_watch::keep_autostart_off;
+pub(crate) use facts::guests_without_lease;
 pub use facts::{LibvirtFacts, VmFacts};
 pub use guests::Guest;
 pub use here::{Outcome, close, follow};

@@ -48,7 +48,7 @@ pub(super) fn lockspaces() -> BTreeSet<String> {
     entries("/sys/kernel/dlm").iter().map(|path| name_of(path)).collect()
 }
 
-pub(super) fn mounts() -> std::collections::BTreeMap<String, (String, String, String)> {
+pub(crate) fn mounts() -> std::collections::BTreeMap<String, (String, String, String)> {
     let mount = |line: &str| match line.split(' ').collect::<Vec<_>>()[..] {
         [source, point, kind, options, ..] => {
             Some((point.to_owned(), (kind.to_owned(), source.to_owned(), options.to_owned())))

@@ -60,7 +60,7 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let paths = Paths::new(root.path());
         let portal = Portal("10.0.2.1:3260".parse().unwrap());
-        let file = |address: &str| paths.at(&format!("/var/lib/iscsi/nodes/iqn.a/{address},3260,1/default"));
+        let file = |address: &str| paths.at(format!("/var/lib/iscsi/nodes/iqn.a/{address},3260,1/default"));
         let record = |address: &str, more: &str| {
             format!(
                 "node.name = iqn.a\nnode.conn[0].address = {address}\nnode.conn[0].port = 3260\n{more}# END RECORD\n"

@@ -23,6 +23,7 @@ use serde::{Deserialize, Serialize};
 
 pub use apply::{Apply, await_changes, cluster};
 pub use gather::glance;
+pub(crate) use gather::mounts;
 pub use space::space;
 
 use crate::request::{PeerReply, PeerRequest};

@@ -219,6 +219,20 @@ fn pools_with_drbd_and_ocfs2_get_their_resources_once() {
 }
 
 #[test]
+fn the_services_of_drbd_and_ocfs2_are_masked() {
+    let ocfs2 = site(
+        "[lun.images]\nwwid = \"36\"\n[pool.images]\ntype = \"ocfs2\"\nlun = \"images\"\npath = \"/srv/images\"\n",
+    );
+    for (site, units) in [(ocfs2, "ocfs2 o2cb"), (read(SAN).expect("sound"), "drbd")] {
+        let mut host = with_disks(&Content::Empty).remove(1);
+        host.unmasked = ["drbd", "o2cb", "ocfs2"].map(str::to_owned).into();
+        let [.., work] =
+            hafen_site::work(&site, &host, &hafen_site::Secrets::default(), &mut Default::default());
+        assert_eq!(commands(&work.steps), [format!("systemctl mask --no-reload {units}")]);
+    }
+}
+
+#[test]
 fn the_state_of_a_copy_is_told_with_its_fix() {
     let site = read(SAN).expect("sound");
     let mut facts = plain_hosts().remove(1);

@@ -123,6 +123,11 @@ mod tests {
             (vm.replace("primitive vm", "primitive www"), "before it gets another name"),
             (format!("{vm}\nprimitive daemon systemd:libvirtd"), "Leave it to systemd"),
             (format!("{vm}\nproperty shutdown-lock=true"), "shut down instead of migrated"),
+            (
+                "primitive a ocf:hafen:xen\nprimitive b ocf:hafen:libvirt params uri=xen:///system"
+                    .to_owned(),
+                "one of the two tools",
+            ),
             (format!("{vm}\ncolocation apart -inf: vm vm"), "relative to itself"),
             (format!("{vm} utilization hv_memory=1G"), "must be a whole number"),
         ] {

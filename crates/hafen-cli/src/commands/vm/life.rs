@@ -219,6 +219,7 @@ pub(super) fn delete(
     vm: &str,
     with_disks: Option<bool>,
     yes: bool,
+    dry_run: bool,
     connection: &Connection,
 ) -> anyhow::Result<()> {
     let mut cluster = cluster_of(vm, connection, &format!("vm delete {vm}"))?;
@@ -229,6 +230,14 @@ pub(super) fn delete(
         );
     }
     let list: String = files.iter().map(|file| format!("\n  {file}")).collect();
+    if dry_run {
+        outln!("Shut {vm} down and delete it.");
+        if !files.is_empty() {
+            outln!("Only {vm} uses these files, which --delete-disks deletes too:{list}");
+        }
+        outln!("Nothing was changed (--dry-run).");
+        return Ok(());
+    }
     let question = format!("Only {vm} uses these files:{list}\nDelete them too? That cannot be undone.");
     let deletes =
         !files.is_empty() && with_disks.unwrap_or_else(|| !yes && at_terminal() && asked(&question));

@@ -154,7 +154,9 @@ fn wrong_parameters_fail_a_start_but_no_stop() {
     ] {
         let [a, _] = hosts();
         let wrong = a.with(name, value);
-        wrong.says("start", 6, name).gives("validate-all", 6).gives("stop", 0).gives("monitor", 7);
+        // Only a parameter that says which guest is meant keeps it down.
+        let status = if ["xmfile", "name"].contains(&name) { 6 } else { 0 };
+        wrong.says("start", status, name).gives("validate-all", 6).gives("stop", 0).gives("monitor", 7);
         a.gives("start", 0);
         assert_eq!(wrong.gives("monitor", 0).gives("stop", 0).domains(), "");
     }
@@ -188,4 +190,23 @@ fn the_optional_parameters_have_their_effect() {
     for call in ["mem-set 1 768m\ncreate", "trigger 7 power", "mem-set 1 1024m"] {
         assert!(calls.contains(call), "{call}: {calls}");
     }
+}
+
+#[test]
+fn a_disk_with_a_newer_overlay_is_not_started_from() {
+    if !hafen_testing::require_program("qemu-img") {
+        return;
+    }
+    let [a, _] = hosts();
+    a.write("web.img", &"\0".repeat(512));
+    a.write(
+        "guest.cfg",
+        &format!("name = 'web'\nmemory = 64\ndisk = ['{},raw,xvda,w']\n", a.path("web.img").display()),
+    );
+    let mut overlay = Command::new("qemu-img");
+    overlay.args(["create", "-q", "-f", "qcow2", "-F", "raw", "-b", "web.img"]).arg(a.path("night.qcow2"));
+    assert!(overlay.status().expect("qemu-img starts").success());
+    assert_eq!(a.gives("start", 6).domains(), "");
+    a.remove("night.qcow2");
+    a.gives("start", 0);
 }

@@ -58,6 +58,10 @@ pub(crate) fn a_running_guest() -> Option<()> {
         .replace("migrate_options=--unsafe shutdown_mode=acpi", "assume_shared_storage=true");
     assert_eq!(stand.run("host1", "hafen crm configure show").replace('"', ""), wanted);
     has(&stand.run("host1", adopt), "already");
+    // The last step of an adoption ends the maintenance, and the one before changes the agent.
+    stand.run("host1", "hafen config undo");
+    stand.refuses("host1", "hafen config undo", 65, &["another agent would restart vm1"]);
+    stand.run("host1", adopt);
     stand.run("host1", "hafen crm -F resource move vm1 host1");
     stand.runs_on("host1", 1);
     Some(())

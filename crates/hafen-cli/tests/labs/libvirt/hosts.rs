@@ -4,7 +4,7 @@ use crate::stand::{Stand, until};
 
 impl Stand {
     #[track_caller]
-    fn comes_to_say(&self, command: &str, words: &str, does: bool) {
+    pub(super) fn comes_to_say(&self, command: &str, words: &str, does: bool) {
         until(&format!("`{command}` says '{words}': {does}"), || {
             self.said("host1", command).contains(words) == does
         });
@@ -62,6 +62,16 @@ pub(crate) fn no_guest_migrates_to_a_lesser_cpu() -> Option<()> {
     until("the obstacle is known", || {
         stand.status("host1").hosts[0].attributes.values().any(|value| value.contains("sse2"))
     });
+    // The agent compares too, since the cluster's last check can be outdated.
+    let call = format!(
+        "OCF_RESOURCE_INSTANCE=vm1 OCF_RESKEY_config={config} OCF_RESKEY_CRM_meta_migrate_target=host2"
+    );
+    stand.refuses(
+        "host1",
+        &format!("{call} /usr/lib/ocf/resource.d/hafen/libvirt migrate_to"),
+        1,
+        &["host2 lacks sse2"],
+    );
     stand.says("host1", "hafen node standby host1 --yes", "sse2");
     stand.runs_on("host2", 2);
     stand.run("host1", "hafen node online host1 && hafen crm_resource --wait && hafen vm migrate vm1 host1");
@@ -70,7 +80,7 @@ pub(crate) fn no_guest_migrates_to_a_lesser_cpu() -> Option<()> {
 }
 
 pub(crate) fn a_migration_takes_several_streams_and_its_own_network() -> Option<()> {
-    let stand = Stand::with_guest("migration_streams=2")?;
+    let stand = Stand::with_guest("migration_streams=2 migration_speed=8")?;
     let files = |n| {
         format!(
             "printf 'auto eth0 eth1\\niface eth0 inet static\\n address 10.77.0.{n}/24\\niface eth1 inet static\\n address 10.77.1.{n}/24\\n' >/etc/network/interfaces"
@@ -80,7 +90,11 @@ pub(crate) fn a_migration_takes_several_streams_and_its_own_network() -> Option<
     let site =
         r#"[hosts]\nhost1 = 1\nhost2 = 2\n[card.eth1]\naddress = "10.77.1.{n}/24"\nmigration = true\n"#;
     stand.run("host1", &format!("printf '{site}' >/tmp/site.toml && hafen site apply --yes /tmp/site.toml"));
-    stand.run("host1", "hafen vm migrate vm1 host2");
+    stand.run("host1", "hafen crm -F resource move vm1 host2");
+    // One connection to the first of QEMU's ports is for control.
+    until("two streams run", || {
+        stand.run("host2", "ss -Htn state established sport = :49152 | wc -l") == "3"
+    });
     stand.runs_on("host2", 1);
     let [first, second] = ["eth0", "eth1"].map(|card| {
         let line = stand.run("host2", &format!("sed -n 's/^ *{card}: *//p' /proc/net/dev"));
@@ -142,5 +156,56 @@ pub(crate) fn huge_pages_and_tpms_are_checked() -> Option<()> {
     stand.hosts().for_each(|host| drop(stand.run(host, &state)));
     let sealed = import("sealed", "", "<tpm model='tpm-tis'><backend type='emulator' version='2.0'/></tpm>");
     stand.says("host1", &format!("{sealed} --dry-run"), "swtpm before 0.8 cannot hand over its TPM");
+    Some(())
+}
+
+pub(crate) fn what_a_definition_needs_is_checked_on_each_host() -> Option<()> {
+    let stand = Stand::cluster(2)?;
+    let shared = stand.shared();
+    let import = |more: &str, devices: &str| {
+        format!(
+            "echo \"<domain type='qemu'><name>web</name><memory unit='MiB'>32</memory>{more}<os><type>hvm</type></os>\
+             <devices>{devices}</devices></domain>\" | hafen vm import -"
+        )
+    };
+    let disk = |kind: &str, source: &str| {
+        format!("<disk type='{kind}'><driver type='qcow2'/><source {source}/><target dev='vda'/></disk>")
+    };
+    stand.hosts().for_each(|host| drop(stand.run(host, "head -c 1M /dev/urandom >/root/base")));
+    stand.run("host1", &format!("mkdir {shared}/export && cp /root/base {shared}/raw.img && qemu-img create -f qcow2 -b /root/base -F raw {shared}/over.qcow2"));
+    for (more, devices, words) in [
+        (
+            "",
+            disk("file", &format!("file='{shared}/over.qcow2'")),
+            "includes /root/base, which is not the one",
+        ),
+        ("", disk("file", &format!("file='{shared}/raw.img'")), "is qcow2, and it is not"),
+        ("", disk("file", &format!("file='{shared}/export'")), "is a folder"),
+        ("", disk("file", "file='web.qcow2'"), "Give its absolute path"),
+        ("", "<graphics type='vnc' listen='10.77.0.1'/>".to_owned(), "10.77.0.1 is missing"),
+        ("<cputune><vcpupin vcpu='0' cpuset='4000'/></cputune>", String::new(), "CPU 4000, which the VM is pinned to, is missing"),
+        ("<numatune><memory nodeset='900'/></numatune>", String::new(), "900 is missing"),
+    ] {
+        stand.refuses("host1", &import(more, &devices), 65, &["web", words]);
+    }
+
+    // The agent looks for these two programs, and needs neither for a bind mount.
+    let tools = "mkdir /var/lib/vms; for tool in modprobe fuser; do command -v $tool || ln -s /bin/true /usr/local/sbin/$tool; done";
+    stand.hosts().for_each(|host| drop(stand.run(host, tools)));
+    let mount = format!(
+        "ocf:heartbeat:Filesystem params device={shared}/export directory=/var/lib/vms fstype=none options=bind"
+    );
+    stand.run(
+        "host1",
+        &format!(
+            "printf 'primitive images {mount}\\nclone mounts images' | hafen crm -F configure load update -"
+        ),
+    );
+    stand.run("host1", "hafen crm_resource --wait && qemu-img create -f qcow2 /var/lib/vms/web.qcow2 1M");
+    stand
+        .hosts()
+        .for_each(|host| drop(stand.run(host, "virsh pool-create-as vms dir --target /var/lib/vms")));
+    stand.run("host1", &import("", &disk("volume", "pool='vms' volume='web.qcow2'")));
+    stand.says("host1", "hafen cibadmin -Q -o constraints | grep rsc_order | grep 'then=.web'", "mounts");
     Some(())
 }

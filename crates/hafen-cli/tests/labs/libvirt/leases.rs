@@ -42,7 +42,11 @@ pub(crate) fn on_a_file() -> Option<()> {
     crate::stand::until("the lost lease is told", || {
         check(&stand).contains("on host1, virtlockd holds no lease of vm1")
     });
+    let is_shown =
+        || stand.said("host2", "hafen status").contains("on host1, virtlockd holds no lease of vm1");
+    crate::stand::until("the other host's status shows it", is_shown);
     has(&stand.run("host1", "hafen vm setup --no-leases"), "host2: set up, no leases");
+    crate::stand::until("it is no longer shown", || !is_shown());
     stand.run("host1", "hafen vm migrate vm1 host2");
     stand.runs_on("host2", 1);
     Some(())

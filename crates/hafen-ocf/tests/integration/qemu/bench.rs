@@ -141,10 +141,10 @@ impl Bench {
     /// An action of the agent, ready to be started.
     pub(crate) fn agent(&self, host: &str, action: &str) -> Command {
         let mut command = self.call(host, &format!("qemu {action}"));
+        command.env("OCF_RESKEY_CRM_meta_timeout", "120000");
         for (name, value) in &self.parameters {
             command.env(format!("OCF_RESKEY_{name}"), value);
         }
-        command.env("OCF_RESKEY_CRM_meta_timeout", "120000");
         let other = if host == "a" { "b" } else { "a" };
         command.env("OCF_RESKEY_CRM_meta_migrate_target", other);
         command.env("OCF_RESKEY_CRM_meta_migrate_source", other);

@@ -3,7 +3,12 @@
 use std::fs;
 use std::process::{Command, Stdio};
 
+use hafen_ocf::deadline::Deadline;
+use hafen_ocf::qemu::instance::Note;
+use hafen_ocf::qmp::Qmp;
 use hafen_sys::{Signal, kill_process};
+use hafen_vm::Pause;
+use serde_json::Value;
 
 use super::bench::{Bench, PATIENCE, guest, wait_for};
 
@@ -78,17 +83,64 @@ fn a_silent_qemu_can_be_stopped() {
 }
 
 #[test]
-fn a_disk_in_use_elsewhere_prevents_a_second_start() {
-    let Some(bench) = Bench::new("") else { return };
+fn a_disk_in_use_elsewhere_prevents_a_second_start_until_it_is_free() {
+    let Some(mut bench) = Bench::new("") else { return };
     let first = bench.boot("a");
+    bench.set("CRM_meta_timeout", "7000");
     let said = bench.expect("b", "start", 1);
-    assert!(said.contains("lock"), "{said}");
+    assert!(said.contains("still locked"), "{said}");
+    bench.set("CRM_meta_timeout", "120000");
     assert_eq!(bench.qemu("b"), None, "a failed start leaves nothing behind");
     bench.expect("b", "monitor", 7);
     bench.expect("a", "monitor", 0);
     let seen = bench.heartbeats().len();
     bench.next_heartbeat(seen);
     bench.assert_one_unbroken_boot(&first.boot);
+
+    fs::remove_file(bench.path("b/vm1/qemu.log")).expect("the log");
+    let agent = bench.agent("b", "start").stdout(Stdio::null()).spawn().expect("the agent starts");
+    let agent = bench.adopt(agent);
+    wait_for("a first try", || bench.instance("b").last_words().contains("lock").then_some(()));
+    bench.expect("a", "stop", 0);
+    assert_eq!(bench.await_end(agent), Some(0));
+    bench.expect("b", "monitor", 0);
+}
+
+#[test]
+fn a_disk_with_a_newer_overlay_is_not_started_from() {
+    let Some(bench) = Bench::new("").filter(|_| hafen_testing::require_program("qemu-img")) else { return };
+    let mut overlay = Command::new("qemu-img");
+    overlay
+        .args(["create", "-q", "-f", "qcow2", "-F", "raw", "-b", "vm1.raw"])
+        .arg(bench.path("night.qcow2"));
+    assert!(overlay.status().expect("qemu-img starts").success());
+    assert!(bench.expect("a", "start", 6).contains("has the newer overlay"));
+    assert_eq!(bench.qemu("a"), None);
+}
+
+#[test]
+fn a_guest_that_is_paused_by_a_user_or_for_space_is_not_a_failure() {
+    let Some(mut bench) = Bench::new("") else { return };
+    let pause = |bench: &Bench| bench.instance("a").note::<Pause>(Note::Pause);
+    // A drive whose first write finds no space.
+    let fault = "file.driver=blkdebug,file.inject-error.0.event=none,file.inject-error.0.iotype=write,file.inject-error.0.errno=28,\
+                 file.inject-error.0.once=on";
+    let disk = bench.path("vm1.raw");
+    bench.set("disk", "");
+    bench
+        .set("extra", &format!("-drive if=virtio,format=raw,{fault},file.image.filename={}", disk.display()));
+    bench.expect("a", "start", 0);
+    let said = wait_for("the pause", || Some(bench.run("a", "monitor")).filter(|(status, _)| *status != 0));
+    assert_eq!((said.0, pause(&bench)), (190, Some(Pause::IoError)), "{}", said.1);
+    bench.next_heartbeat(0);
+
+    for (command, expected) in [("stop", Some(Pause::User)), ("cont", None)] {
+        let deadline = Deadline::after(PATIENCE);
+        let qmp = Qmp::connect(&bench.instance("a").control_socket(), deadline);
+        qmp.and_then(|mut qmp| qmp.execute(command, Value::Null, deadline)).expect("QEMU answers");
+        bench.expect("a", "monitor", 0);
+        assert_eq!(pause(&bench), expected);
+    }
 }
 
 #[test]

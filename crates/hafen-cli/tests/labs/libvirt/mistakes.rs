@@ -1,0 +1,53 @@
+//! Mistakes that an administrator makes beside the cluster, and what it tells of them.
+
+use crate::stand::{Stand, until};
+
+pub(crate) fn no_vm_runs_on_a_base_that_another_has_written() -> Option<()> {
+    let stand = Stand::cluster(2)?;
+    let (shared, [first, _]) = (stand.shared(), stand.tiny("vm1", "--disk 2M"));
+    stand.run(first, "hafen crm resource param vm1 set force_stop true && hafen crm_resource --wait");
+    stand.run(first, "virsh snapshot-create-as vm1 night --disk-only --no-metadata");
+    stand.comes_to_say("hafen vm show vm1", "vm1-disk1.night", true);
+    stand.run(first, "hafen vm stop vm1 && hafen crm_resource --wait && hafen vm clone vm1 copy");
+    assert!(!stand.run(first, &format!("qemu-img info {shared}/copy-disk1.img")).contains("backing file"));
+    stand.says(first, "hafen crm resource param copy show force_stop", "true");
+
+    let overlay = format!("cd {shared} && qemu-img create -f qcow2 -b vm1-disk1.img -F raw linked.qcow2");
+    stand.run(
+        first,
+        &format!("{overlay} && hafen vm create linked --kvm --memory 16 --stopped --disk linked.qcow2"),
+    );
+    stand.run(first, "hafen vm start vm1 && hafen crm_resource --wait");
+    let host = stand.host_of("host1", "vm1");
+    stand.run(&host, "virsh qemu-monitor-command vm1 --hmp 'qemu-io -d /machine/peripheral/virtio-disk0/virtio-backend \"write 0 4k\"'");
+    stand.run(&host, "virsh blockcommit vm1 vda --active --pivot --wait");
+    stand.comes_to_say("hafen status", "would damage", true);
+    stand.run(first, "hafen vm stop vm1 && hafen crm_resource --wait && hafen vm start linked");
+    stand.comes_to_say("hafen crm_mon -1", "linked.qcow2 is probably damaged", true);
+    Some(())
+}
+
+pub(crate) fn a_vm_that_cannot_fail_over_or_migrate_is_named() -> Option<()> {
+    let stand = Stand::cluster(2)?;
+    let (shared, [first, second]) = (stand.shared(), stand.tiny("vm1", "--disk 2M"));
+    stand.run(first, "truncate -s 1M /tmp/local.img && virsh attach-disk vm1 /tmp/local.img vdb");
+    stand.comes_to_say("hafen status", "vm1 cannot fail over", true);
+    stand.says(first, "hafen vm hosts vm1 | xargs", "/tmp/local.img is missing");
+    stand.says(first, &format!("hafen node standby {first} --dry-run"), "These resources would not run");
+    stand.says(first, "hafen vm delete vm1 --dry-run", "vm1-disk1.img");
+    assert_eq!(stand.host_of(first, "vm1"), first);
+
+    stand.run(first, &format!("virsh blockcopy vm1 vdb {shared}/moved.img --format raw --wait --pivot"));
+    stand.comes_to_say("hafen status", "cannot fail over", false);
+    stand.comes_to_say("hafen vm hosts vm1", "yes, live", true);
+    for (parameter, words) in
+        [("migration_speed 100M", "must be a number"), ("migration_sped 1", "did you mean `migration_speed`")]
+    {
+        stand.refuses(first, &format!("hafen crm resource param vm1 set {parameter}"), 1, &[words]);
+    }
+    stand.run(first, "hafen crm -F resource param vm1 set migration_speed 100M && hafen crm resource param vm1 set force_stop true");
+    stand.run(first, "hafen crm resource meta vm1 set allow-migrate false && hafen crm_resource --wait");
+    stand.says(first, &format!("hafen vm migrate vm1 {second} 2>&1"), "cannot migrate live");
+    until("it starts in spite of the parameter", || stand.host_of(first, "vm1") == second);
+    Some(())
+}
