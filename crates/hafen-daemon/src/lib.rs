@@ -14,6 +14,7 @@ mod clock;
 mod config;
 mod consoles;
 mod copies;
+mod dangers;
 mod error;
 mod executor;
 mod guests;

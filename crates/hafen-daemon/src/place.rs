@@ -7,16 +7,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
-use hafen_client::Client;
-use hafen_operations::{Cluster, Failure, HOST_DANGERS, Transient, VM_TROUBLES, dangers_of};
 use hafen_protocol::client::{Advice, LinkReport, Reply, StatusReport};
 use hafen_setup::check::{self, LinkState};
 use hafen_setup::comeback::{self, Place};
 use hafen_setup::offer::{self, Outdated};
 use hafen_setup::{Host, Paths, SetupError, facts, migration, ring_check, surroundings, switch_over};
 
-use crate::clock;
 use crate::config::{BusConfig, DaemonConfig};
+use crate::{clock, dangers};
 
 /// The first looks after the daemon's start come in this distance: Corosync cannot join with an old file.
 const FIRST_INTERVAL: Duration = Duration::from_secs(1);
@@ -79,6 +77,10 @@ impl Watch {
             let keep_off =
                 || migration::keep_autostart_off(&Paths::default(), |text| tracing::warn!("{text}"));
             let _ = thread::Builder::new().name("autostart".to_owned()).spawn(keep_off);
+            let _ = thread::Builder::new()
+                .name("leases".to_owned())
+                .spawn(|| migration::keep_lockspace(&Paths::default()));
+            let _ = thread::Builder::new().name("dangers".to_owned()).spawn(dangers::keep_published);
         }
         if matches!(config.bus, BusConfig::Corosync { .. }) {
             let links = Arc::clone(&watch.links);
@@ -166,7 +168,7 @@ impl Watch {
                     in_switch_over(&mut report);
                 }
                 report.warnings.extend(links.surroundings.iter().chain(&links.lost).cloned());
-                report.warnings.extend(published_warnings(&report));
+                report.warnings.extend(dangers::warnings(&report));
                 for host in &mut report.hosts {
                     host.links = links
                         .to
@@ -193,38 +195,9 @@ impl Watch {
     }
 }
 
-/// The dangers on the other hosts, and what is wrong with VMs.
-fn published_warnings(report: &StatusReport) -> Vec<String> {
-    let members = report.hosts.iter().filter(|host| host.is_member());
-    let others = members.clone().filter(|host| host.name != report.host);
-    let dangers = others.flat_map(|host| dangers_of(host).map(|text| format!("on {}, {text}", host.name)));
-    let of_vms = members.filter_map(|host| host.attributes.get(VM_TROUBLES)).flat_map(|text| text.lines());
-    dangers.chain(of_vms.map(str::to_owned)).collect()
-}
-
-/// Tells the cluster the dangers on this host, unless it knows them.
-fn publish(host: &Host, dangers: &[String]) -> Result<(), Failure> {
-    let mut client = Client::connect(&host.paths.daemon_socket(), LINKS_INTERVAL)?;
-    let status = client.status()?;
-    if status.hosts.iter().any(|one| one.name == status.host && dangers_of(one).eq(dangers)) {
-        return Ok(());
-    }
-    let text = dangers.join("\n");
-    let value = Some(text.as_str()).filter(|text| !text.is_empty());
-    Cluster::of_daemon(client).set_transient(&Transient { name: HOST_DANGERS, value, ..Transient::default() })
-}
-
 fn look_at_links(links: &Mutex<Links>) {
-    // The attribute outlasts a restart of the daemon.
-    let mut may_be_published = true;
     loop {
         let host = Host::this(Paths::default());
-        if let Ok(host) = &host {
-            let dangers = surroundings::dangers(host);
-            if may_be_published || !dangers.is_empty() {
-                may_be_published = publish(host, &dangers).is_err() || !dangers.is_empty();
-            }
-        }
         let states = host.as_ref().map(check::links).unwrap_or_default();
         let surroundings = host.as_ref().map(surroundings::warnings).unwrap_or_default();
         let switching_over = host.as_ref().is_ok_and(switch_over::is_unfinished);

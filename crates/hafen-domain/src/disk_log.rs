@@ -31,7 +31,7 @@ pub struct BlockJob {
 }
 
 impl BlockJob {
-    /// What is known of the two files after the job was cut off, without a full stop.
+    /// Advice on the two files after the job was interrupted, without a full stop.
     pub fn advice(&self) -> &'static str {
         if self.is_ready {
             "The second was complete, and is right unless the job was cancelled"

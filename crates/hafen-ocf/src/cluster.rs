@@ -7,6 +7,7 @@ use hafen_cib::Cib;
 use hafen_client::{Client, SOCKET_PATH};
 use hafen_domain::{Disk, DiskLog, Guest, Role};
 use hafen_operations::Cluster;
+use hafen_operations::hypervisor::Overlay;
 use hafen_site::Site;
 use hafen_vm::virtual_machines;
 
@@ -85,7 +86,7 @@ fn refuse_changed_bases(resource: &str, disks: &[Disk]) -> Result<(), AgentError
             );
             return Err(AgentError::new(
                 OcfCode::Configured,
-                format!("{what}. Restore it, or use `touch` on the first if the content is the same"),
+                format!("{what}. Restore that file. If its content is the same, run `touch {disk}`"),
             ));
         }
     }
@@ -117,14 +118,16 @@ pub(crate) fn refuse_stale_disks(
     }
     refuse_changed_bases(resource, disks)?;
     let mut found = overlays::newer(disks, log);
-    if !found.is_empty() {
-        // A guest can make its raw disk look like an overlay of any file.
-        let raw: Vec<_> = written_disks()
-            .into_iter()
-            .filter(|(_, disk, _)| disk.format == "raw")
-            .map(|(.., file)| file)
-            .collect();
-        found.retain(|overlay| raw.iter().all(|path| path.as_os_str() != overlay.file.as_str()));
+    let written = if found.is_empty() { Vec::new() } else { written_disks() };
+    let owner =
+        |overlay: &Overlay| written.iter().find(|(.., file)| file.as_os_str() == overlay.file.as_str());
+    // A guest can make its raw disk look like an overlay of any file.
+    found.retain(|overlay| owner(overlay).is_none_or(|(_, disk, _)| disk.format != "raw"));
+    if let Some((base, other)) = found.iter().find_map(|overlay| Some((&overlay.base, &owner(overlay)?.0))) {
+        let what = format!(
+            "{base} is a backing file of {other}, which this start would damage. Start a copy from `hafen vm clone`"
+        );
+        return Err(AgentError::new(OcfCode::Configured, what));
     }
     found.first().map_or(Ok(()), |overlay| {
         refuse(format!("the disk {} has the newer overlay {}", overlay.base, overlay.file))

@@ -1,4 +1,4 @@
-//! What a cluster tolerates although it endangers its VMs: settings from guides for Pacemaker, and the state of its hosts.
+//! Dangers to VMs that a cluster tolerates: settings from guides for Pacemaker, and the state of its hosts.
 
 use hafen_cib::Cib;
 use hafen_protocol::client::HostReport;

@@ -111,7 +111,7 @@ pub(crate) fn can_be_member(host: &Host) -> Result<(), SetupError> {
     has_room(&host.paths)
 }
 
-/// What on this host can let a resource run twice, each with its fix.
+/// Conditions on this host that can let a resource run twice, each with its fix.
 pub fn dangers(host: &Host) -> Vec<String> {
     let mut all = Vec::new();
     if pacemaker_runs(&host.paths) {
@@ -121,17 +121,11 @@ pub fn dangers(host: &Host) -> Vec<String> {
                 .to_owned(),
         );
     }
-    let unprotected = crate::migration::guests_without_lease(&host.paths);
-    if !unprotected.is_empty() {
-        all.push(format!(
-            "virtlockd holds no lease of {}: a guest gets one when it migrates or starts",
-            unprotected.join(", ")
-        ));
-    }
+    all.extend(crate::migration::lease_danger(&host.paths));
     all
 }
 
-/// What the status of a running host warns of, each with its fix.
+/// The warnings for a running host's status, each with its fix.
 pub fn warnings(host: &Host) -> Vec<String> {
     let mut all = dangers(host);
     if let Err(error) = port_is_free(&host.paths, "tcp", host.peer_port, "hafen") {

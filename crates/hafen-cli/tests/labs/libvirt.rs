@@ -138,6 +138,11 @@ fn full_a_vm_that_cannot_fail_over_or_migrate_is_named() {
 }
 
 #[test]
+fn full_an_imported_guest_does_not_get_its_definition_back() {
+    mistakes::an_imported_guest_does_not_get_its_definition_back();
+}
+
+#[test]
 fn huge_pages_and_tpms_are_checked_at_the_import() {
     hosts::huge_pages_and_tpms_are_checked();
 }

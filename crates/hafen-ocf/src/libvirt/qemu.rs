@@ -221,11 +221,8 @@ pub(super) fn log_length(identity: &Identity) -> u64 {
 fn log_end(identity: &Identity, offset: u64) -> io::Result<String> {
     let mut file = File::open(log_file(identity))?;
     let length = file.metadata()?.len();
-    file.seek(SeekFrom::Start(length.saturating_sub(LOG_BYTES).max(if offset > length {
-        0
-    } else {
-        offset
-    })))?;
+    let offset = if offset > length { 0 } else { offset };
+    file.seek(SeekFrom::Start(offset.max(length.saturating_sub(LOG_BYTES))))?;
     let mut end = Vec::new();
     file.take(LOG_BYTES).read_to_end(&mut end)?;
     Ok(String::from_utf8_lossy(&end).into_owned())
@@ -234,12 +231,14 @@ fn log_end(identity: &Identity, offset: u64) -> io::Result<String> {
 /// Why the QEMU that was started when the log had this length has ended. libvirt often reports only that its monitor has closed,
 /// because virtlogd writes the reason a moment later.
 pub(super) fn start_error(identity: &Identity, offset: u64, deadline: Deadline) -> Option<String> {
-    deadline.at_most(LOG_WAIT).poll(|| {
-        let log = log_end(identity, offset).ok()?;
-        let is_error = |line: &&str| line.contains(" qemu-system-") && !line.contains("warning: ");
-        Some(log.lines().skip_while(|line| !is_error(line)).take(2).collect::<Vec<_>>().join(" "))
-            .filter(|text| !text.is_empty())
-    })
+    deadline.at_most(LOG_WAIT).poll(|| first_error(&log_end(identity, offset).ok()?))
+}
+
+/// QEMU's first error in a log, with the line of its hint.
+fn first_error(log: &str) -> Option<String> {
+    let is_error = |line: &&str| line.contains(" qemu-system-") && !line.contains("warning: ");
+    let lines: Vec<_> = log.lines().skip_while(|line| !is_error(line)).take(2).collect();
+    (!lines.is_empty()).then(|| lines.join(" "))
 }
 
 /// Whether a domain that is gone ended by a migration. It may also have run on here and crashed.
@@ -255,6 +254,19 @@ fn ends_with_migration(log: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_error_of_a_start_is_found_behind_the_command_and_warnings() {
+        let begun =
+            "/usr/bin/qemu-system-x86_64 \\\n-name guest=web\n0000 qemu-system-x86_64: warning: no KVM\n";
+        assert_eq!(first_error(begun), None);
+        let error =
+            "0000 qemu-system-x86_64: Failed to get \"write\" lock\nIs another process using the image [/a]?";
+        assert_eq!(
+            first_error(&format!("{begun}{error}\n0000: shutting down\n")),
+            Some(error.replace('\n', " "))
+        );
+    }
 
     #[test]
     fn only_the_last_run_in_a_log_counts() {

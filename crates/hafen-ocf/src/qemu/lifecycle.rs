@@ -1,5 +1,6 @@
 //! start, stop and monitor.
 
+use std::path::PathBuf;
 use std::process::Child;
 use std::time::Duration;
 
@@ -153,7 +154,11 @@ pub(crate) fn start(parameters: &Parameters, operation: &Operation) -> Result<Oc
         }
     }
     instance.clean()?;
-    let disks: Vec<_> = parameters.disks.iter().map(|file| Disk::raw("", &file.to_string_lossy())).collect();
+    let disk = |file: &PathBuf| Disk {
+        format: parameters.disk_format.clone(),
+        ..Disk::raw("", &file.to_string_lossy())
+    };
+    let disks: Vec<_> = parameters.disks.iter().map(disk).collect();
     cluster::refuse_stale_disks(&parameters.name, &disks, &DiskLog::default(), false)?;
     // From here on nobody may be told that a guest never ran here.
     instance.remove_note(Note::Arrival)?;

@@ -210,7 +210,7 @@ impl Hosts {
         self.must_differ(cib, guest, &others, &footprints)
     }
 
-    /// What the stored definitions have come to share, as by `virsh attach-disk` or `blockcommit`.
+    /// Conflicts between the stored definitions, such as after `virsh attach-disk` or `blockcommit`.
     pub(super) fn conflicts(&mut self, cib: &Cib) -> Result<Vec<String>, Failure> {
         let all: Vec<_> = all_stored(cib).collect();
         let Some(host) = self.all.first().map(|host| host.name().to_owned()).filter(|_| !all.is_empty())

@@ -1,10 +1,10 @@
-//! Keeps autostart off for the cluster's VMs. A link can be made, or a VM added, at any time.
+//! Keeps libvirt and xendomains from starting the cluster's VMs. A link or a definition can be made, or a VM added, at any time.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use super::{guests, here, libvirtd, xen_autostart, xendomains};
 use crate::{Host, Paths, SetupError};
@@ -13,9 +13,12 @@ const LOOK_INTERVAL: Duration = Duration::from_secs(10);
 /// Unchanged folders are compared with the cluster's VMs again after this time.
 const COMPARE_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The files in the autostart folders at the last comparison with the cluster's VMs, and its time.
+/// The links and definitions, each with the time of its last change.
+type Files = BTreeMap<PathBuf, Option<SystemTime>>;
+
+/// The files at the last comparison with the cluster's VMs, and its time.
 #[derive(Default)]
-struct AutostartWatch(Option<(BTreeSet<PathBuf>, Instant)>);
+struct AutostartWatch(Option<(Files, Instant)>);
 
 impl AutostartWatch {
     /// Turns autostart off where that is due. Returns notes for the log.
@@ -24,18 +27,29 @@ impl AutostartWatch {
         let has_libvirt = libvirtd::is_installed(paths);
         // The settings of xendomains are not changed before the host was set up.
         let has_xen = xendomains::is_installed(paths) && !xendomains::is_armed(host)?;
-        let of_libvirt = guests::AUTOSTART.iter().filter(|_| has_libvirt).map(|(_, folder)| paths.at(folder));
+        let of_libvirt = guests::AUTOSTART
+            .iter()
+            .chain(&guests::DEFINITIONS)
+            .filter(|_| has_libvirt)
+            .map(|(_, folder)| paths.at(folder));
         let folders = of_libvirt.chain(has_xen.then(|| xen_autostart::folder(paths)).flatten());
+        let own = guests::DEFINITIONS.map(|(_, folder)| paths.at(folder));
+        let is_inert = |path: &Path| {
+            own.iter().any(|folder| path.parent() == Some(folder))
+                && path.extension().is_none_or(|end| end != "xml")
+        };
         let entries = folders.flat_map(fs::read_dir).flatten().flatten();
-        let files: BTreeSet<PathBuf> = entries.map(|entry| entry.path()).collect();
-        let is_compared =
-            |(known, at): &(BTreeSet<PathBuf>, Instant)| *known == files && at.elapsed() < COMPARE_INTERVAL;
+        let dated =
+            |entry: fs::DirEntry| (entry.path(), entry.metadata().and_then(|file| file.modified()).ok());
+        let files: Files = entries.filter(|entry| !is_inert(&entry.path())).map(dated).collect();
+        let is_compared = |(known, at): &(Files, Instant)| *known == files && at.elapsed() < COMPARE_INTERVAL;
         if files.is_empty() || self.0.as_ref().is_some_and(is_compared) {
             return Ok(Vec::new());
         }
         self.0 = Some((files, Instant::now()));
         let vms = guests::of_cluster(host);
         let mut notes = if has_libvirt { guests::end_autostart(paths, &vms)? } else { Vec::new() };
+        notes.extend(guests::end_definitions(paths, &vms)?);
         // If the storage hangs, the first read does, and holds no lock.
         if has_xen && !xen_autostart::of(paths, &vms)?.is_empty() {
             let _lock = here::lock(paths)?;

@@ -159,13 +159,7 @@ fn host_uuid(paths: &Paths, settings: &Settings) -> Option<String> {
     Some(uuid.trim().replace('-', "").to_lowercase())
 }
 
-/// The guests on this host that have no lease although leases are on.
-pub(crate) fn guests_without_lease(paths: &Paths) -> Vec<String> {
-    let has_leases = Settings::load(paths).is_ok_and(|settings| settings.leases().is_some());
-    if has_leases { older_than_virtlockd(paths) } else { Vec::new() }
-}
-
-fn older_than_virtlockd(paths: &Paths) -> Vec<String> {
+pub(super) fn older_than_virtlockd(paths: &Paths) -> Vec<String> {
     /// The first guest starts virtlockd through its socket, up to so many hundredths of a second after itself.
     const START_TICKS: u64 = 200;
     let started = |pid: u32| Some(hafen_sys::process_status(pid).ok()?.start_time_ticks);

@@ -19,6 +19,10 @@ const LINKS_MAXIMUM: usize = 40;
 pub(super) const AUTOSTART: [(&str, &str); 2] =
     [("qemu:///system", "/etc/libvirt/qemu/autostart"), ("xen:///system", "/etc/libvirt/libxl/autostart")];
 
+/// The same with the folders of their own definitions.
+pub(super) const DEFINITIONS: [(&str, &str); 2] =
+    [("qemu:///system", "/etc/libvirt/qemu"), ("xen:///system", "/etc/libvirt/libxl")];
+
 /// A guest of libvirt or xl that the cluster manages.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Guest {
@@ -106,7 +110,7 @@ impl Guest {
 
     /// Whether libvirt has a definition of its own, from which `virsh start` would run it.
     pub(super) fn is_defined_twice(&self, paths: &Paths) -> bool {
-        let files = |name| ["qemu", "libxl"].map(|driver| format!("/etc/libvirt/{driver}/{name}.xml"));
+        let files = |name| DEFINITIONS.map(|(_, folder)| format!("{folder}/{name}.xml"));
         self.name(paths).into_iter().flat_map(files).any(|file| file != self.file && paths.at(file).exists())
     }
 
@@ -153,6 +157,53 @@ pub(super) fn end_autostart(paths: &Paths, guests: &[Guest]) -> Result<Vec<Strin
         format!("autostart of {name} is now off: the cluster starts it")
     };
     Ok(found.into_iter().map(end).collect())
+}
+
+/// Takes libvirt's own definitions of imported guests away, and keeps a copy. libvirt writes one again at each block job of a guest that
+/// was imported while it ran. Returns a note for each.
+pub(super) fn end_definitions(paths: &Paths, guests: &[Guest]) -> Result<Vec<String>, SetupError> {
+    let uuid =
+        |domain: &Document| Some(domain.root().child("uuid")?.text().trim().replace('-', "").to_lowercase());
+    let mut notes = Vec::new();
+    for guest in guests.iter().filter(|guest| guest.file.is_empty()) {
+        let Some((name, own)) = guest.name(paths).zip(guest.domain(paths).as_ref().and_then(uuid)) else {
+            continue;
+        };
+        for (uri, folder) in DEFINITIONS {
+            let file = paths.at(format!("{folder}/{name}.xml"));
+            let Some(text) = disk::read_text_optional(&file)? else { continue };
+            let Some(domain) =
+                Document::parse(&text).ok().filter(|domain| uuid(domain).as_ref() == Some(&own))
+            else {
+                continue;
+            };
+            // A copy that runs from this definition would then delete the TPM's state when it ends.
+            let mut backends = domain
+                .root()
+                .descendants()
+                .filter(|one| one.name() == "tpm")
+                .filter_map(|tpm| tpm.child("backend"));
+            if backends.any(|backend| backend.attribute("persistent_state") != Some("yes")) {
+                continue;
+            }
+            let first = file.with_extension("xml.before-hafen");
+            let copy = if first.exists() { file.with_extension("xml.defined-again") } else { first };
+            disk::write_whole(&copy, text.as_bytes(), 0o600)?;
+            let keep: &[&str] = if uri.starts_with("qemu") { &["--keep-nvram", "--keep-tpm"] } else { &[] };
+            // It fails if libvirtd is away, or has only written the file.
+            let _ = services::output(
+                &paths.at("/usr/bin/virsh"),
+                &[&["-c", uri, "undefine", "--domain", &name], keep].concat(),
+                DAEMON_TIMEOUT,
+            );
+            disk::remove(&file)?;
+            notes.push(format!(
+                "libvirt's own definition of {name} is now {}: the cluster starts it",
+                copy.display()
+            ));
+        }
+    }
+    Ok(notes)
 }
 
 #[cfg(test)]

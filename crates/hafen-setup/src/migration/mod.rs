@@ -12,6 +12,7 @@ mod handshake;
 mod here;
 mod leases;
 mod libvirtd;
+mod lockspace;
 mod settings;
 pub mod xen_autostart;
 mod xendomains;
@@ -24,11 +25,12 @@ use hafen_cib::Cib;
 use serde::{Deserialize, Serialize};
 
 pub use autostart_watch::keep_autostart_off;
-pub(crate) use facts::guests_without_lease;
 pub use facts::{LibvirtFacts, VmFacts};
 pub use guests::Guest;
 pub use here::{Outcome, close, follow};
 pub use leases::LockTest;
+pub use lockspace::keep_lockspace;
+pub(crate) use lockspace::lease_danger;
 
 use crate::change::ask_all;
 use crate::corosync_conf::NodeEntry;

@@ -183,7 +183,11 @@ pub(crate) fn what_a_definition_needs_is_checked_on_each_host() -> Option<()> {
         ("", disk("file", &format!("file='{shared}/export'")), "is a folder"),
         ("", disk("file", "file='web.qcow2'"), "Give its absolute path"),
         ("", "<graphics type='vnc' listen='10.77.0.1'/>".to_owned(), "10.77.0.1 is missing"),
-        ("<cputune><vcpupin vcpu='0' cpuset='4000'/></cputune>", String::new(), "CPU 4000, which the VM is pinned to, is missing"),
+        (
+            "<cputune><vcpupin vcpu='0' cpuset='4000'/></cputune>",
+            String::new(),
+            "CPU 4000, which the VM is pinned to, is missing",
+        ),
         ("<numatune><memory nodeset='900'/></numatune>", String::new(), "900 is missing"),
     ] {
         stand.refuses("host1", &import(more, &devices), 65, &["web", words]);

@@ -42,11 +42,18 @@ pub(crate) fn on_a_file() -> Option<()> {
     crate::stand::until("the lost lease is told", || {
         check(&stand).contains("on host1, virtlockd holds no lease of vm1")
     });
+    stand.comes_to_say("hafen status", "virtlockd does not run", true);
+    stand.run("host1", "rm /run/libvirt/virtlockd-*sock && virtlockd --daemon");
     let is_shown =
-        || stand.said("host2", "hafen status").contains("on host1, virtlockd holds no lease of vm1");
+        || stand.run("host2", "hafen status").contains("on host1, virtlockd holds no lease of vm1");
     crate::stand::until("the other host's status shows it", is_shown);
-    has(&stand.run("host1", "hafen vm setup --no-leases"), "host2: set up, no leases");
+    stand.run("host1", "hafen vm migrate vm1 host2");
+    stand.runs_on("host2", 1);
     crate::stand::until("it is no longer shown", || !is_shown());
+    // The new virtlockd knows the folder, although libvirtd was not restarted.
+    stand.run("host1", "hafen vm migrate vm1 host1");
+    stand.runs_on("host1", 1);
+    has(&stand.run("host1", "hafen vm setup --no-leases"), "host2: set up, no leases");
     stand.run("host1", "hafen vm migrate vm1 host2");
     stand.runs_on("host2", 1);
     Some(())

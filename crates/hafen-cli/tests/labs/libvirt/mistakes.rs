@@ -24,6 +24,32 @@ pub(crate) fn no_vm_runs_on_a_base_that_another_has_written() -> Option<()> {
     stand.comes_to_say("hafen status", "would damage", true);
     stand.run(first, "hafen vm stop vm1 && hafen crm_resource --wait && hafen vm start linked");
     stand.comes_to_say("hafen crm_mon -1", "linked.qcow2 is probably damaged", true);
+    stand.run(first, &format!("hafen vm stop linked && touch {shared}/linked.qcow2 && hafen vm start vm1"));
+    stand.comes_to_say("hafen crm_mon -1", "is a backing file of linked", true);
+    Some(())
+}
+
+pub(crate) fn an_imported_guest_does_not_get_its_definition_back() -> Option<()> {
+    let stand = Stand::cluster(2)?;
+    let (shared, config) = (stand.shared(), stand.define(1, |xml| xml.replace("<shareable/>", "")));
+    stand.run(
+        "host1",
+        &format!(
+            "virsh define {config} && virsh start vm1 && hafen vm import vm1 && hafen crm_resource --wait"
+        ),
+    );
+    stand.run("host1", &format!("virsh blockcopy vm1 vda {shared}/moved.img --format raw --wait --pivot"));
+    stand.comes_to_say(
+        "ls /etc/libvirt/qemu | grep vm1 | xargs",
+        "vm1.xml.before-hafen vm1.xml.defined-again",
+        true,
+    );
+    stand.run("host2", "hafen vm show vm1 >/tmp/vm1.xml && virsh define /tmp/vm1.xml");
+    until("no host can start it by hand", || {
+        let defined = "virsh list --all --persistent --name; find /etc/libvirt/qemu -name vm1.xml";
+        stand.hosts().all(|host| stand.run(host, defined).is_empty())
+    });
+    stand.runs_on("host1", 1);
     Some(())
 }
 

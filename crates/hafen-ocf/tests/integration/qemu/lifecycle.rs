@@ -130,8 +130,9 @@ fn a_guest_that_is_paused_by_a_user_or_for_space_is_not_a_failure() {
     bench
         .set("extra", &format!("-drive if=virtio,format=raw,{fault},file.image.filename={}", disk.display()));
     bench.expect("a", "start", 0);
-    let said = wait_for("the pause", || Some(bench.run("a", "monitor")).filter(|(status, _)| *status != 0));
-    assert_eq!((said.0, pause(&bench)), (190, Some(Pause::IoError)), "{}", said.1);
+    let (status, output) =
+        wait_for("the pause", || Some(bench.run("a", "monitor")).filter(|(status, _)| *status != 0));
+    assert_eq!((status, pause(&bench)), (190, Some(Pause::IoError)), "{output}");
     bench.next_heartbeat(0);
 
     for (command, expected) in [("stop", Some(Pause::User)), ("cont", None)] {

@@ -1,0 +1,46 @@
+//! Publishes the dangers on this host in an attribute, so that every host shows them and alerts report them.
+
+use std::thread;
+use std::time::Duration;
+
+use hafen_client::Client;
+use hafen_operations::{Cluster, Failure, HOST_DANGERS, Transient, VM_TROUBLES, dangers_of};
+use hafen_protocol::client::StatusReport;
+use hafen_setup::{Host, Paths, surroundings};
+
+const INTERVAL: Duration = Duration::from_secs(10);
+
+/// The dangers on the other hosts, and what is wrong with VMs.
+pub(crate) fn warnings(report: &StatusReport) -> Vec<String> {
+    let members = report.hosts.iter().filter(|host| host.is_member());
+    let others = members.clone().filter(|host| host.name != report.host);
+    let dangers = others.flat_map(|host| dangers_of(host).map(|text| format!("on {}, {text}", host.name)));
+    let of_vms = members.filter_map(|host| host.attributes.get(VM_TROUBLES)).flat_map(|text| text.lines());
+    dangers.chain(of_vms.map(str::to_owned)).collect()
+}
+
+/// Tells the cluster the dangers on this host, unless it knows them.
+fn publish(host: &Host, dangers: &[String]) -> Result<(), Failure> {
+    let mut client = Client::connect(&host.paths.daemon_socket(), INTERVAL)?;
+    let status = client.status()?;
+    if status.hosts.iter().any(|one| one.name == status.host && dangers_of(one).eq(dangers)) {
+        return Ok(());
+    }
+    let text = dangers.join("\n");
+    let value = Some(text.as_str()).filter(|text| !text.is_empty());
+    Cluster::of_daemon(client).set_transient(&Transient { name: HOST_DANGERS, value, ..Transient::default() })
+}
+
+/// Runs for ever, in a thread.
+pub(crate) fn keep_published() {
+    // The attribute outlasts a restart of the daemon.
+    let mut may_be_published = true;
+    loop {
+        thread::sleep(INTERVAL);
+        let Ok(host) = Host::this(Paths::default()) else { continue };
+        let dangers = surroundings::dangers(&host);
+        if may_be_published || !dangers.is_empty() {
+            may_be_published = publish(&host, &dangers).is_err() || !dangers.is_empty();
+        }
+    }
+}
