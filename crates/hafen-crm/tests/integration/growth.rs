@@ -88,7 +88,7 @@ fn count(machines: usize) -> f64 {
 }
 
 #[test]
-fn twice_the_objects_do_not_cost_four_times() {
+fn full_twice_the_objects_do_not_cost_four_times() {
     if !hafen_testing::require_program("valgrind") {
         return;
     }

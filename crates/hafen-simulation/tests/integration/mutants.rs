@@ -174,6 +174,8 @@ fn without_the_ledger_a_host_leaves_after_a_failed_probe_and_its_resource_runs_t
     });
 }
 
+const HARMLESS: [Mistake; 3] = [Mistake::DropEdge, Mistake::AddStart, Mistake::EraseHistory];
+
 /// Plays seeds under a mistake that the ownership ledger must make harmless.
 fn is_harmless(mistake: Mistake, seeds: u64) {
     for kind in [Kind::Storm, Kind::Migration, Kind::Remote, Kind::Promotable] {
@@ -186,7 +188,10 @@ fn is_harmless(mistake: Mistake, seeds: u64) {
 
 #[test]
 fn wrong_plans_and_erased_history_run_nothing_twice() {
-    [Mistake::DropEdge, Mistake::AddStart, Mistake::EraseHistory]
-        .into_iter()
-        .for_each(|one| is_harmless(one, 4));
+    HARMLESS.into_iter().for_each(|one| is_harmless(one, 1));
+}
+
+#[test]
+fn full_wrong_plans_and_erased_history_run_nothing_twice() {
+    HARMLESS.into_iter().for_each(|one| is_harmless(one, 4));
 }
