@@ -118,6 +118,8 @@ fn carry_out(
     // Hosts show the old certificate or the new one until all have finished.
     let old = disk::read_text_optional(&host.pki_dir()?.join(crate::pki::CA_FILE))?.unwrap_or_default();
     remote::all_trust(host, without, &(old + authority))?;
+    // Here first: a request of a killed run can reach its host after the next run's survey, which must know of it all the same.
+    step(host, &trust)?;
     everywhere(host, others, &trust)?;
     // From now on nobody can join; who has joined while this began would be left out.
     if host.corosync_conf()?.nodes() != conf.nodes() {

@@ -1,7 +1,7 @@
 //! A new authority and new certificates on all hosts while they run.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use hafen_setup::peer::{Credentials, Handler, PeerClient};
 use hafen_setup::pki::{self, Authority, HostKey};
@@ -129,6 +129,44 @@ fn killed_anywhere_the_hosts_know_each_other_and_the_next_run_completes_it() {
         }
         assert!(!stage.host(1).paths.pki_dir().join(pki::RENEWAL_FILE).exists());
     }
+}
+
+/// A host at which the first step of a renewal arrives only after the next run has asked for its state.
+struct Late(Service, Mutex<(bool, Option<PeerRequest>)>);
+
+impl Handler for Late {
+    fn is_member(&self, id: u32) -> bool {
+        self.0.is_member(id)
+    }
+
+    fn peer(&self, from: u32, request: PeerRequest) -> PeerReply {
+        let (has_delayed, delayed) = &mut *self.1.lock().unwrap();
+        if matches!(request, PeerRequest::Renew { .. }) {
+            if !std::mem::replace(has_delayed, true) {
+                *delayed = Some(request);
+                let step = RenewalStep::Finish { authority: "unknown".to_owned() };
+                return self.0.peer(from, PeerRequest::Renew { step });
+            }
+            if let Some(first) = delayed.take() {
+                assert_eq!(self.0.peer(from, first), PeerReply::Done);
+            }
+        }
+        self.0.peer(from, request)
+    }
+
+    fn join(&self, request: JoinRequest) -> JoinReply {
+        self.0.join(request)
+    }
+}
+
+#[test]
+fn a_late_request_of_an_interrupted_run_does_not_block_the_next() {
+    let mut stage = Stage::new(2);
+    stage.close(2);
+    stage.open_with(2, Arc::new(Late(Service::of(stage.host(2).clone()), Mutex::default())));
+    renew(stage.host(1), &nobody()).unwrap_err();
+    assert!(renew(stage.host(1), &nobody()).unwrap().was_interrupted);
+    assert!(know_each_other(&stage, &[1, 2]));
 }
 
 #[test]
