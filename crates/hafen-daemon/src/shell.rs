@@ -54,6 +54,9 @@ const RELEASE_PAUSE: Duration = Duration::from_millis(200);
 
 /// Runs a host's daemon until it has left the cluster. Blocks. `agents` must be those of its executor.
 pub fn run(config: DaemonConfig, agents: Agents) -> Result<(), DaemonError> {
+    if matches!(config.bus, BusConfig::Corosync { .. }) {
+        hafen_sys::raise_thread_priority();
+    }
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()

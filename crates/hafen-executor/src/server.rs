@@ -81,6 +81,7 @@ pub fn run(config: ExecutorConfig) -> Result<(), ExecutorError> {
         journal_records_lost: replay.records_lost,
     };
     log_recovered(&recovered);
+    hafen_sys::raise_thread_priority();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
         let listener = listen(&config.socket)

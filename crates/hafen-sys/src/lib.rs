@@ -12,6 +12,7 @@ mod hooks;
 mod namespace;
 mod pam;
 mod pidfd;
+mod priority;
 mod process;
 mod tap;
 mod watchdog;
@@ -23,6 +24,7 @@ pub use hooks::{Announcement, CommandHooks};
 pub use namespace::{Namespaces, spawn_in_new, spawn_inside};
 pub use pam::{PamError, authenticate};
 pub use pidfd::{AsyncPidFd, PidFd};
+pub use priority::raise_thread_priority;
 pub use process::{
     ProcessIdentity, ProcessState, ProcessStatus, become_subreaper, boot_id, children_of, group_members,
     is_running, kill_group, kill_process, process_ids, process_status, reap_child, session_members,

@@ -95,7 +95,10 @@ pub(super) fn start(group: String, member: MemberId, silence_limit: Duration) ->
         withdrawn: false,
         corosync: None,
     };
-    thread::Builder::new().name("corosync".to_owned()).spawn(move || runtime.block_on(thread.run()))?;
+    thread::Builder::new().name("corosync".to_owned()).spawn(move || {
+        hafen_sys::raise_thread_priority();
+        runtime.block_on(thread.run())
+    })?;
     Ok(Worker { commands, reports, pulse })
 }
 

@@ -248,6 +248,24 @@ fn kill_and_complete(lab: &Lab, host: &str, command: &str, delays_ms: &[u64]) {
 }
 
 #[test]
+fn the_daemon_has_precedence_over_what_it_starts() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, bare(2));
+    set_up(&lab, 2);
+    let threads = shell(&lab, "host1", "ps -eLo ni=,comm=,args= | tr -s ' '");
+    let preferred = |words: &[&str]| {
+        let lines = threads.lines().filter(|line| line.trim().starts_with("-10 "));
+        lines.filter(|line| words.iter().all(|word| line.contains(word))).count()
+    };
+    // The event loop and Corosync's thread, and none of those that they have started.
+    assert_eq!((preferred(&[" daemon"]), preferred(&["-10 corosync ", " daemon"])), (2, 1), "{threads}");
+    assert!(preferred(&[" executor"]) > 0, "{threads}");
+}
+
+#[test]
 fn hosts_leave_and_are_removed() {
     if !can_hold_a_lab() {
         return;

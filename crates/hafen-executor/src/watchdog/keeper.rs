@@ -28,6 +28,7 @@ impl Keeper {
         let (orders, incoming) = sync_channel(1);
         let (outgoing, results) = sync_channel(1);
         thread::Builder::new().name("watchdog".to_owned()).spawn(move || {
+            hafen_sys::raise_thread_priority();
             while let Ok(order) = incoming.recv() {
                 let result = match order {
                     Order::Arm(wish) => watchdog.arm(wish).map(Done::Armed),
