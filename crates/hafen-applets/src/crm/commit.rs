@@ -68,16 +68,9 @@ fn check_and_confirm(
         refuse_wrong_values(shell, &present, &wanted)?;
     }
     let mut found = Findings::of(&present, &wanted);
-    if present.property_boolean("maintenance-mode")
-        && !wanted.property_boolean("maintenance-mode")
-        && shell.source()?.daemon().is_some()
-    {
-        let fenced =
-            preview_of(shell, &wanted)?.consequences.into_iter().filter(|one| one.verb.starts_with("Fence"));
-        found.errors.extend(fenced.map(|one| {
-            format!("error: the end of maintenance mode would fence {}. Bring it back first", one.subject)
-        }));
-    }
+    found.errors.extend(
+        fencings_after_maintenance(shell, &present, &wanted)?.iter().map(|text| format!("error: {text}")),
+    );
     found.errors.iter().chain(&found.warnings).for_each(|line| eprintln!("{line}"));
     // No cluster takes it in, whatever is forced.
     if conforms(&present) && !conforms(&wanted) {
@@ -91,6 +84,24 @@ fn check_and_confirm(
 
     refuse_second_starts(shell, &wanted, status)?;
     confirmed(shell, &wanted)
+}
+
+/// An error for each host that a change would have fenced by ending maintenance mode.
+pub(super) fn fencings_after_maintenance(
+    shell: &Shell,
+    present: &Cib,
+    wanted: &Cib,
+) -> Result<Vec<String>, ExitCode> {
+    let is_ended =
+        present.property_boolean("maintenance-mode") && !wanted.property_boolean("maintenance-mode");
+    if !is_ended || shell.source()?.daemon().is_none() {
+        return Ok(Vec::new());
+    }
+    let fenced =
+        preview_of(shell, wanted)?.consequences.into_iter().filter(|one| one.verb.starts_with("Fence"));
+    Ok(fenced
+        .map(|one| format!("the end of maintenance mode would fence {}. Bring it back first", one.subject))
+        .collect())
 }
 
 /// What an option does not take would count as if it were not set.

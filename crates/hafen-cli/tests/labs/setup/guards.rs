@@ -45,7 +45,9 @@ fn changes_that_would_cost_a_host_or_a_vm_are_refused() {
     until("host3 is back", || run("hafen crm_mon -1").contains("host1 host2 host3"));
     lab.power().off("host3").expect("off");
     until("host3 is lost", || said(&lab, "host1", "hafen crm_mon -1").contains("UNCLEAN"));
-    refused("hafen crm configure property maintenance-mode=false", "would fence host3");
+    for words in ["configure property maintenance-mode=false", "maintenance off", "cluster maintenance off"] {
+        refused(&format!("hafen crm {words}"), "would fence host3");
+    }
 
     // The coordinator does not reach the receiver of the alert about that fencing.
     let coordinator = lab
