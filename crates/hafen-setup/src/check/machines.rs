@@ -65,7 +65,7 @@ fn definitions(survey: &Survey, lines: &mut Lines) {
             lines.warning(
                 Topic::Machines,
                 what,
-                "Run `virsh undefine --keep-nvram --keep-tpm NAME` there. Shut a guest with a TPM down first",
+                "Run `hafen vm import NAME`, which moves the definition into the cluster",
             );
         }
     }

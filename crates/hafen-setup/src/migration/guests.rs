@@ -111,7 +111,7 @@ impl Guest {
     /// Whether libvirt has a definition of its own, from which `virsh start` would run it.
     pub(super) fn is_defined_twice(&self, paths: &Paths) -> bool {
         let files = |name| DEFINITIONS.map(|(_, folder)| format!("{folder}/{name}.xml"));
-        self.name(paths).into_iter().flat_map(files).any(|file| file != self.file && paths.at(file).exists())
+        self.name(paths).into_iter().flat_map(files).any(|file| paths.at(file).exists())
     }
 
     /// The domain's name, its driver and the link by which libvirtd starts it at boot, if there is one.
@@ -159,6 +159,14 @@ pub(super) fn end_autostart(paths: &Paths, guests: &[Guest]) -> Result<Vec<Strin
     Ok(found.into_iter().map(end).collect())
 }
 
+/// Whether a domain runs here that deletes its TPM's state when it ends without a definition. None that the cluster has started does.
+fn would_lose_tpm_state(paths: &Paths, name: &str) -> Result<bool, SetupError> {
+    let status = disk::read_text_optional(&paths.at(format!("/run/libvirt/qemu/{name}.xml")))?;
+    let domain = |text: &str| Some(Document::parse(text).ok()?.root().child("domain")?.to_xml_compact());
+    Ok(status
+        .is_some_and(|text| domain(&text).is_none_or(|xml| hafen_domain::keeping_tpm_state(&xml).is_some())))
+}
+
 /// Takes libvirt's own definitions of imported guests away, and keeps a copy. libvirt writes one again at each block job of a guest that
 /// was imported while it ran. Returns a note for each.
 pub(super) fn end_definitions(paths: &Paths, guests: &[Guest]) -> Result<Vec<String>, SetupError> {
@@ -172,18 +180,8 @@ pub(super) fn end_definitions(paths: &Paths, guests: &[Guest]) -> Result<Vec<Str
         for (uri, folder) in DEFINITIONS {
             let file = paths.at(format!("{folder}/{name}.xml"));
             let Some(text) = disk::read_text_optional(&file)? else { continue };
-            let Some(domain) =
-                Document::parse(&text).ok().filter(|domain| uuid(domain).as_ref() == Some(&own))
-            else {
-                continue;
-            };
-            // A copy that runs from this definition would then delete the TPM's state when it ends.
-            let mut backends = domain
-                .root()
-                .descendants()
-                .filter(|one| one.name() == "tpm")
-                .filter_map(|tpm| tpm.child("backend"));
-            if backends.any(|backend| backend.attribute("persistent_state") != Some("yes")) {
+            let is_same = Document::parse(&text).is_ok_and(|domain| uuid(&domain).as_ref() == Some(&own));
+            if !is_same || would_lose_tpm_state(paths, &name)? {
                 continue;
             }
             let first = file.with_extension("xml.before-hafen");
@@ -211,6 +209,38 @@ mod tests {
     use std::os::unix::fs::{PermissionsExt, symlink};
 
     use super::*;
+
+    #[test]
+    fn a_definition_with_a_tpm_stays_only_while_a_copy_runs_that_would_delete_its_state() {
+        let root = tempfile::tempdir().unwrap();
+        let paths = Paths::new(root.path());
+        let xml = "<domain type='kvm'><name>a</name><uuid>0c9f5c1e-7a52-4b6e-8d51-3f0a1b2c3d4e</uuid><memory>65536</memory>\
+                   <devices><tpm><backend type='emulator'/></tpm></devices></domain>";
+        let stored = Some(hafen_domain::Guest::parse(xml).unwrap().packed());
+        let vms = [Guest { id: "a".into(), file: String::new(), stored, is_xl: false, name: None }];
+        let (file, status) = (paths.at("/etc/libvirt/qemu/a.xml"), paths.at("/run/libvirt/qemu/a.xml"));
+        let keeping = hafen_domain::keeping_tpm_state(xml).unwrap();
+        for (running, stays) in [(None, false), (Some(keeping.as_str()), false), (Some(xml), true)] {
+            disk::write_whole(&file, xml.as_bytes(), 0o600).unwrap();
+            if let Some(domain) = running {
+                disk::write_whole(&status, format!("<domstatus>{domain}</domstatus>").as_bytes(), 0o600)
+                    .unwrap();
+            }
+            end_definitions(&paths, &vms).unwrap();
+            assert_eq!(file.exists(), stays, "{running:?}");
+        }
+    }
+
+    #[test]
+    fn a_resource_that_starts_from_the_file_of_libvirt_can_be_started_by_hand() {
+        let root = tempfile::tempdir().unwrap();
+        let paths = Paths::new(root.path());
+        for (file, can) in [("/srv/a.xml", false), ("/etc/libvirt/qemu/a.xml", true)] {
+            disk::write_whole(&paths.at(file), b"<domain><name>a</name></domain>", 0o600).unwrap();
+            let vm = Guest { id: "a".into(), file: file.into(), stored: None, is_xl: false, name: None };
+            assert_eq!(vm.is_defined_twice(&paths), can);
+        }
+    }
 
     #[test]
     fn no_link_is_left_when_virsh_first_runs() {
