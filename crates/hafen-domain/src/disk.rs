@@ -46,6 +46,14 @@ impl Disk {
         self.source.starts_with('/') || !self.source.contains(':')
     }
 
+    /// Whether both can be the same disk. `overlap` compares two different sources on a host.
+    pub fn may_be(&self, other: &Self, overlap: impl Fn(&str, &str) -> bool) -> bool {
+        match self.remote.as_ref().zip(other.remote.as_ref()) {
+            Some((own, theirs)) => own.may_be(theirs),
+            None => self.source == other.source || overlap(&self.source, &other.source),
+        }
+    }
+
     /// From libvirt's `<disk>`. Nothing for an empty drive.
     pub(crate) fn read(disk: Element<'_>) -> Option<Self> {
         let role = match (disk.attribute("device"), disk.child("readonly")) {

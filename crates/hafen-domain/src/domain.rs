@@ -169,9 +169,19 @@ pub(crate) fn cloned(
                 new.set_attribute(node, "autoport", "yes")
             }
             ("disk", "source") if let Some(path) = source_of(parent).as_deref().and_then(copy_of) => {
-                new.set_attribute(parent.node(), "type", "file");
-                new.remove_attribute(node, "dev");
-                new.set_attribute(node, "file", path);
+                let (kind, own, other) = if path.starts_with("/dev/") {
+                    ("block", "dev", "file")
+                } else {
+                    ("file", "file", "dev")
+                };
+                new.set_attribute(parent.node(), "type", kind);
+                new.remove_attribute(node, other);
+                new.set_attribute(node, own, path);
+            }
+            ("source", "dataStore")
+                if parent.parent().and_then(source_of).as_deref().and_then(copy_of).is_some() =>
+            {
+                new.remove(node)
             }
             _ => {}
         }

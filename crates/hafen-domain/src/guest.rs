@@ -298,11 +298,7 @@ impl Guest {
     /// A disk, address or id that two guests share and must not. `overlap` compares two sources that a host has under paths.
     pub fn clash(&self, other: &Self, overlap: impl Fn(&str, &str) -> bool) -> Option<String> {
         let is_same = |own: &Disk, theirs: &Disk| {
-            (own.is_exclusive() || theirs.is_exclusive())
-                && match own.remote.as_ref().zip(theirs.remote.as_ref()) {
-                    Some((own, theirs)) => own.may_be(theirs),
-                    None => own.source == theirs.source || overlap(&own.source, &theirs.source),
-                }
+            (own.is_exclusive() || theirs.is_exclusive()) && own.may_be(theirs, &overlap)
         };
         let disk = self.disks.iter().find(|own| other.disks.iter().any(|theirs| is_same(own, theirs)));
         let mac = self.macs.iter().find(|mac| other.macs.contains(mac));

@@ -34,7 +34,7 @@ impl Scope {
 
 /// The parts of a domain that can change while it runs, by keys such as `disk vda`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Hardware(BTreeMap<String, String>);
+pub struct Hardware(pub(crate) BTreeMap<String, String>);
 
 /// The key and the state of a device.
 fn part(device: Element<'_>) -> Option<(String, String)> {

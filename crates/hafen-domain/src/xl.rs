@@ -2,7 +2,9 @@
 
 use hafen_vm::XlConfig;
 
-use crate::{Disk, Guest, Hypervisor, Identities, RemoteImage, Role, Sizes, xl_requirements};
+use crate::{
+    Disk, Followed, Guest, Hardware, Hypervisor, Identities, RemoteImage, Role, Sizes, xl_requirements,
+};
 
 /// The prefixes of paths in old disk specifications.
 const DISK_PREFIXES: [&str; 10] =
@@ -124,7 +126,30 @@ pub(crate) fn cloned(
         .into_text()
 }
 
+impl Hardware {
+    /// The disks of a running domain of xl, given as specifications, without its CDs.
+    pub fn of_xl(running: &[String]) -> Self {
+        let disks = running.iter().filter_map(|one| disk(one)).filter(|disk| disk.role != Role::Iso);
+        Self(disks.map(|disk| (disk.target, disk.source)).collect())
+    }
+}
+
 impl Guest {
+    /// This definition for xl with the disks that were attached, replaced or detached since the baseline.
+    pub fn following_xl(&self, running: &[String], baseline: &Hardware) -> Result<Followed, String> {
+        let (config, now) = (XlConfig::parse(&self.text), Hardware::of_xl(running));
+        if now == *baseline {
+            return Ok(Followed { definition: self.clone(), baseline: now });
+        }
+        let has_changed = |one: &&str| {
+            disk(one).is_some_and(|disk| baseline.0.get(&disk.target) != now.0.get(&disk.target))
+        };
+        let live = XlConfig::parse(&self.with_xl_disks(running)?.text);
+        let kept = config.values("disk").into_iter().filter(|one| !has_changed(one));
+        let disks = list(kept.chain(live.values("disk").into_iter().filter(has_changed)).map(str::to_owned));
+        Ok(Followed { definition: Self::parse(&config.with("disk", &disks).into_text())?, baseline: now })
+    }
+
     /// This guest of xl with the disks of a running one, given as specifications. Those that are the same keep their wording.
     pub fn with_xl_disks(&self, running: &[String]) -> Result<Self, String> {
         let config = XlConfig::parse(&self.text);

@@ -8,6 +8,7 @@ use hafen_client::{Client, SOCKET_PATH};
 use hafen_domain::{Disk, DiskLog, Guest, Role};
 use hafen_operations::Cluster;
 use hafen_operations::hypervisor::Overlay;
+use hafen_protocol::client::StatusReport;
 use hafen_site::Site;
 use hafen_vm::virtual_machines;
 
@@ -29,10 +30,13 @@ pub(crate) fn migration_address(host: &str) -> Option<std::net::IpAddr> {
     Site::stored(&configuration()?).ok()??.migration_addresses.remove(host)
 }
 
+pub(crate) fn status() -> Option<StatusReport> {
+    daemon()?.client()?.status().ok()
+}
+
 /// Whether this host is shutting down, so that a guest which does not migrate is stopped.
 pub(crate) fn is_draining() -> bool {
-    let status = daemon().and_then(|mut cluster| cluster.client()?.status().ok());
-    status.is_some_and(|status| {
+    status().is_some_and(|status| {
         status.hosts.iter().any(|host| host.name == status.host && host.attributes.contains_key("shutdown"))
     })
 }
@@ -49,13 +53,12 @@ pub(crate) fn refuse_lesser_cpu(target: &str) -> Result<(), AgentError> {
     }
 }
 
-/// The disks that the cluster's VMs write, each with its VM and the file that it leads to.
-fn written_disks() -> Vec<(String, Disk, PathBuf)> {
-    let cib = configuration().unwrap_or_default();
+/// The disks that the cluster's VMs write, each with its VM.
+pub(crate) fn configured_disks(cib: &Cib) -> Vec<(String, Disk)> {
     let mut all = Vec::new();
-    for vm in virtual_machines(&cib) {
+    for vm in virtual_machines(cib) {
         let stored =
-            Guest::stored(&cib, &vm.id).and_then(Result::ok).into_iter().flat_map(|guest| guest.disks);
+            Guest::stored(cib, &vm.id).and_then(Result::ok).into_iter().flat_map(|guest| guest.disks);
         let format =
             cib.resource(&vm.id).and_then(|one| one.instance_attribute("disk_format")).unwrap_or("raw");
         let plain = vm
@@ -64,11 +67,15 @@ fn written_disks() -> Vec<(String, Disk, PathBuf)> {
             .flat_map(|plain| &plain.disks)
             .map(|file| Disk { format: format.to_owned(), ..Disk::raw("", file) });
         let written = stored.chain(plain).filter(|disk| disk.role == Role::Disk);
-        all.extend(
-            written.filter_map(|disk| real(&disk.source).ok().map(|file| (vm.id.clone(), disk, file))),
-        );
+        all.extend(written.map(|disk| (vm.id.clone(), disk)));
     }
     all
+}
+
+/// The same, each with the file that it leads to.
+fn written_disks() -> Vec<(String, Disk, PathBuf)> {
+    let all = configured_disks(&configuration().unwrap_or_default()).into_iter();
+    all.filter_map(|(vm, disk)| real(&disk.source).ok().map(|file| (vm, disk, file))).collect()
 }
 
 /// Refuses a start on a backing file that another VM has written since.

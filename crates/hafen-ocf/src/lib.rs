@@ -27,6 +27,7 @@ mod program;
 pub mod qemu;
 pub mod qmp;
 mod remote;
+mod shared_disks;
 mod storage;
 pub mod systemd;
 mod values;

@@ -23,6 +23,7 @@ pub use create::{DiskWish, NewGuest, Storage};
 pub(crate) use hosts::Hosts;
 pub use import::Import;
 pub use recheck::VM_TROUBLES;
+pub use resource::is_unfit;
 pub(crate) use sizes::fill_host;
 pub use storage::OLD_STORAGE;
 

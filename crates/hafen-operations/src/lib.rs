@@ -57,7 +57,7 @@ pub use failure::{Failure, Refusal};
 pub use failures::{Forget, forgotten};
 pub use fencing::{Drilled, Fence};
 pub use guests::{
-    DiskWish, GUESTS_BUSY, Import, NewGuest, OLD_STORAGE, Prepared, Resize, Storage, VM_TROUBLES,
+    DiskWish, GUESTS_BUSY, Import, NewGuest, OLD_STORAGE, Prepared, Resize, Storage, VM_TROUBLES, is_unfit,
 };
 pub use hindsight::Regret;
 pub use history::{ChangedObject, PastChange};

@@ -128,6 +128,16 @@ fn full_what_a_definition_needs_is_checked_on_each_host() {
 }
 
 #[test]
+fn full_two_vms_never_start_on_one_disk() {
+    mistakes::two_vms_never_start_on_one_disk();
+}
+
+#[test]
+fn full_a_clone_that_would_fill_its_pool_is_refused_before_it_writes() {
+    storage::refuses_a_clone_without_room();
+}
+
+#[test]
 fn full_no_vm_runs_on_a_base_that_another_has_written() {
     mistakes::no_vm_runs_on_a_base_that_another_has_written();
 }

@@ -123,6 +123,38 @@ fn a_copy_has_nothing_in_common_with_its_original() {
 }
 
 #[test]
+fn a_copy_on_a_volume_is_a_block_device_without_the_data_file_of_its_original() {
+    let data = "<dataStore type='file'><source file='/data'/></dataStore>";
+    let old = domain_with(
+        "",
+        &format!("<disk type='file'><source file='/old'>{data}</source><target dev='vda'/></disk>"),
+    );
+    let text =
+        old.cloned("new", &[("/old".into(), "/dev/vg/new".into())], Identities(1)).expect("copied").text;
+    assert!(text.contains(r#"<disk type="block">"#) && text.contains(r#"dev="/dev/vg/new""#), "{text}");
+    assert!(!text.contains("/old") && !text.contains("/data"), "{text}");
+}
+
+#[test]
+fn disks_that_xl_attaches_or_detaches_are_followed_and_edits_are_kept() {
+    let running =
+        |names: &str| Vec::from_iter(names.chars().map(|name| format!("vdev=xvd{name},target=/{name}")));
+    // An edit has removed c and added d.
+    let edited =
+        Guest::parse("name='a'\ndisk=['phy:/a,xvda,w', 'phy:/b,xvdb,w', 'phy:/d,xvdd,w']").expect("read");
+    let follow = |names| {
+        edited
+            .following_xl(&running(names), &crate::Hardware::of_xl(&running("abc")))
+            .expect("read")
+            .definition
+    };
+    assert_eq!(follow("abc"), edited);
+    let followed = follow("ace");
+    assert_eq!(String::from_iter(followed.disks.iter().map(|disk| disk.source.as_str())), "/a/d/e");
+    assert!(followed.text.contains("phy:/a,xvda,w"), "{}", followed.text);
+}
+
+#[test]
 fn a_new_guest_can_report_a_panic_and_discards_only_on_thin_disks() {
     for discards in [false, true] {
         let sizes = Sizes { memory_mib: 64, max_memory_mib: 64, cpus: 1 };

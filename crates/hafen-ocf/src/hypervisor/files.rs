@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, BufReader, Read, Seek, SeekFrom};
+use std::io::{self, BufReader, Seek, SeekFrom};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use hafen_domain::{Guest, Need, Role};
 use hafen_operations::hypervisor::NewFile;
@@ -15,6 +14,7 @@ use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
 use rustix::io::Errno;
 
 use super::images;
+use super::merge::Merge;
 use super::volumes::{self, Active, NewVolume};
 use crate::libvirt::admin::virsh;
 
@@ -115,8 +115,11 @@ impl Files {
     pub(super) fn make(&mut self, wanted: &NewFile) -> Result<(), String> {
         let path = &wanted.path;
         let _original = wanted.original.as_deref().map(Active::of).transpose()?;
+        let merge = Merge::of(wanted).map_err(|why| format!("cannot make {path}: {why}"))?;
         if let Some(volume) = named(path) {
-            return self.make_volume(&volume, wanted).map_err(|why| format!("cannot make {path}: {why}"));
+            return self
+                .make_volume(&volume, wanted, merge)
+                .map_err(|why| format!("cannot make {path}: {why}"));
         }
         let (scratch, file) = Scratch::create(path.as_ref()).map_err(|error| match error.kind() {
             io::ErrorKind::AlreadyExists => {
@@ -124,25 +127,32 @@ impl Files {
             }
             _ => format!("cannot create {path}: {error}"),
         })?;
-        let has_parts = |image: &&str| {
-            images::layers(image.as_ref(), wanted.is_qcow2).iter().flat_map(images::Layer::files).count() > 1
-        };
-        let written = match wanted.original.as_deref().filter(has_parts) {
-            Some(original) => flatten(original, path).and_then(|()| file.sync_all()),
+        let written = match merge {
+            Some(merge) => must_have_room(&file, merge.size.required).and_then(|()| merge.write()),
             None => fill(&file, wanted),
         };
+        let sync_folder = || Path::new(path).parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all());
+        let written = written.and_then(|()| file.sync_all()).and_then(|()| sync_folder());
         written.map_err(|error| format!("cannot write {path}: {error}"))?;
         self.made.push(scratch);
         Ok(())
     }
 
-    fn make_volume(&mut self, volume: &str, wanted: &NewFile) -> Result<(), String> {
+    fn make_volume(
+        &mut self,
+        volume: &str,
+        wanted: &NewFile,
+        merge: Option<Merge<'_>>,
+    ) -> Result<(), String> {
         let text = |error: io::Error| error.to_string();
         let mut original = wanted.original.as_ref().map(File::open).transpose().map_err(text)?;
         let bytes =
             original.as_mut().map_or(Ok(wanted.mib << 20), |one| one.seek(SeekFrom::End(0))).map_err(text)?;
+        let bytes = merge.as_ref().map_or(bytes, |merge| bytes.max(merge.size.fully_allocated));
         let (new, _active) = NewVolume::create(volume, bytes.div_ceil(1 << 20))?;
-        if let Some(mut original) = original {
+        if let Some(merge) = merge {
+            merge.write().map_err(text)?;
+        } else if let Some(mut original) = original {
             let mut copy = OpenOptions::new().write(true).open(&wanted.path).map_err(text)?;
             let copied = original
                 .rewind()
@@ -159,50 +169,58 @@ impl Files {
     }
 }
 
-/// Takes the space between two offsets, where the file system can do that.
-pub(super) fn reserve(file: &File, from: u64, to: u64) -> io::Result<()> {
-    let (bytes, room) = (to.saturating_sub(from), fstatvfs(file)?);
+/// A write that filled the file system would pause the VMs on it.
+fn must_have_room(file: &File, bytes: u64) -> io::Result<()> {
+    let room = fstatvfs(file)?;
     let free = room.f_bavail.saturating_mul(room.f_frsize);
     if free < bytes {
         let [needed, free] = [bytes.div_ceil(1 << 20), free >> 20].map(format_mib);
         return Err(io::Error::other(format!("it needs {needed}, and {free} are free")));
     }
+    Ok(())
+}
+
+/// Takes the space between two offsets, where the file system can do that.
+pub(super) fn reserve(file: &File, from: u64, to: u64) -> io::Result<()> {
+    let bytes = to.saturating_sub(from);
+    must_have_room(file, bytes)?;
     match if bytes > 0 { fallocate(file, FallocateFlags::empty(), from, bytes) } else { Ok(()) } {
         Ok(()) | Err(Errno::OPNOTSUPP) => Ok(()),
         Err(error) => Err(error.into()),
     }
 }
 
-/// Copies a qcow2 image with its backing files into one. A copy that shared them would be ruined when the original commits into one.
-fn flatten(original: &str, path: &str) -> io::Result<()> {
-    let output =
-        Command::new("qemu-img").args(["convert", "-f", "qcow2", "-O", "qcow2", original, path]).output()?;
-    let why = || io::Error::other(String::from_utf8_lossy(&output.stderr).trim().to_owned());
-    output.status.success().then_some(()).ok_or_else(why)
+fn unreadable(error: io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("its original cannot be read: {error}"))
+}
+
+/// Passes each block that is not all zeros on, with its offset. Returns their total size.
+fn data_blocks(original: &File, bytes: u64, take: impl Fn(&[u8], u64) -> io::Result<()>) -> io::Result<u64> {
+    let (mut block, zeros, mut total) = (vec![0; COPY_BYTES], vec![0; COPY_BYTES], 0);
+    for at in (0..bytes).step_by(COPY_BYTES) {
+        let block = &mut block[..(bytes - at).min(COPY_BYTES as u64) as usize];
+        original.read_exact_at(block, at).map_err(unreadable)?;
+        if *block != zeros[..block.len()] {
+            take(block, at)?;
+            total += block.len() as u64;
+        }
+    }
+    Ok(total)
 }
 
 fn fill(file: &File, wanted: &NewFile) -> io::Result<()> {
-    let unreadable = |error| io::Error::other(format!("its original cannot be read: {error}"));
     let mut original = wanted.original.as_ref().map(File::open).transpose().map_err(unreadable)?;
     // A device has no length in its metadata.
     let bytes = original.as_mut().map_or(Ok(wanted.mib << 20), |one| one.seek(SeekFrom::End(0)))?;
     if !wanted.is_thin {
         reserve(file, 0, bytes)?;
+    } else if let Some(original) = original.as_ref().filter(|_| must_have_room(file, bytes).is_err()) {
+        must_have_room(file, data_blocks(original, bytes, |_, _| Ok(()))?)?;
     }
     file.set_len(bytes)?;
-    if let Some(mut original) = original {
-        original.rewind()?;
-        let (mut block, zeros) = (vec![0; COPY_BYTES], vec![0; COPY_BYTES]);
-        for at in (0..bytes).step_by(COPY_BYTES) {
-            let block = &mut block[..(bytes - at).min(COPY_BYTES as u64) as usize];
-            original.read_exact(block).map_err(unreadable)?;
-            if *block != zeros[..block.len()] {
-                file.write_all_at(block, at)?;
-            }
-        }
-    }
-    file.sync_all()?;
-    Path::new(&wanted.path).parent().map_or(Ok(()), |folder| File::open(folder)?.sync_all())
+    original
+        .map_or(Ok(0), |original| data_blocks(&original, bytes, |block, at| file.write_all_at(block, at)))
+        .map(drop)
 }
 
 #[cfg(test)]

@@ -46,7 +46,8 @@ pub(super) fn format(path: &Path) -> io::Result<&'static str> {
 }
 
 fn qcow2_header(image: &Path) -> Option<(File, Vec<u8>)> {
-    header(Some(image).filter(|image| image.is_file())?).ok().filter(|(_, head)| head.starts_with(QCOW2))
+    fs::metadata(image).ok().filter(|found| found.is_file() || found.file_type().is_block_device())?;
+    header(image).ok().filter(|(_, head)| head.starts_with(QCOW2))
 }
 
 fn number(head: &[u8], at: usize) -> Option<u32> {
@@ -81,6 +82,7 @@ pub(super) struct Layer {
     pub(super) image: PathBuf,
     /// The file with the guest's data, if that is not the image itself.
     pub(super) data_file: Option<PathBuf>,
+    pub(super) is_encrypted: bool,
 }
 
 impl Layer {
@@ -109,10 +111,18 @@ pub(super) fn layers(image: &Path, is_qcow: bool) -> Vec<Layer> {
         let header = is_qcow.then(|| qcow2_header(&image)).flatten();
         let name = header.as_ref().and_then(|(_, head)| extension(head, DATA_FILE_EXTENSION));
         let data_file = name.and_then(|name| named_by(&image, name.to_vec()));
+        let is_encrypted = header.as_ref().is_some_and(|(_, head)| number(head, 32) > Some(0));
         next = header.and_then(|(file, head)| base_of(&image, &file, &head));
-        all.push(Layer { image, data_file });
+        all.push(Layer { image, data_file, is_encrypted });
     }
     all
+}
+
+/// Whether a qcow2 image names a backing file or a data file, even one on a network server.
+pub(super) fn has_parts(image: &Path) -> bool {
+    qcow2_header(image).is_some_and(|(_, head)| {
+        number(&head, 16) > Some(0) || extension(&head, DATA_FILE_EXTENSION).is_some()
+    })
 }
 
 /// The backing files under a qcow2 image, the nearest first.
@@ -190,7 +200,7 @@ fn add_to_footprint(path: &Path, footprint: &mut Footprint) {
 }
 
 /// The files and devices that a disk's source occupies, whatever links, mounts or paths lead to it.
-pub(super) fn footprint(source: &str, is_qcow: bool) -> Footprint {
+pub(crate) fn footprint(source: &str, is_qcow: bool) -> Footprint {
     let mut footprint = Footprint { own: BTreeSet::from([super::resolved(source)]), ..Footprint::default() };
     let Ok(image) = real(source) else { return footprint };
     let (layers, mut of_bases) = (layers(&image, is_qcow), Footprint::default());

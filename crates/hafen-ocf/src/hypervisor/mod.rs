@@ -9,6 +9,7 @@ mod hardware;
 mod images;
 mod inquiry;
 mod listing;
+mod merge;
 mod offers;
 pub(crate) mod overlays;
 mod volumes;
@@ -25,10 +26,11 @@ use serde_json::Value;
 
 use crate::deadline::Deadline;
 use crate::libvirt::admin::{self as libvirt, Libvirt};
-use crate::xen::admin as xl;
+use crate::xen::{admin as xl, disks as xl_disks};
 use changes::DiskWatch;
 use files::Files;
 pub(crate) use files::{Scratch, definition, real};
+pub(crate) use images::footprint;
 use listing::Inventory;
 
 /// How long a hypervisor may take for one question.
@@ -70,13 +72,16 @@ fn json(answer: Result<impl Serialize, String>) -> Result<Value, String> {
     serde_json::to_value(answer?).map_err(|error| error.to_string())
 }
 
+fn is_xl(guest: &Guest) -> bool {
+    guest.hypervisor == Hypervisor::Xl
+}
+
 fn answer(
     question: Question,
     files: &mut Files,
     inventory: &mut Inventory,
     attached: &mut Option<File>,
 ) -> Result<Value, String> {
-    let is_xl = |guest: &Guest| guest.hypervisor == Hypervisor::Xl;
     match question {
         Question::Facts => json(facts()),
         Question::Guests(paths) => json(guests(&paths)),
@@ -136,6 +141,10 @@ fn about_disks(question: DiskQuestion) -> Result<Value, String> {
         DiskQuestion::Footprints(sources) => {
             let footprint = |(source, is_qcow): &(String, bool)| images::footprint(source, *is_qcow);
             json(Ok(sources.iter().map(footprint).collect::<Vec<_>>()))
+        }
+        DiskQuestion::Follow(guest) if is_xl(&guest) => json(xl_disks::follow(&guest)),
+        DiskQuestion::SetBaseline(guest, baseline) if is_xl(&guest) => {
+            json(xl_disks::set_baseline(&guest, &baseline))
         }
         DiskQuestion::Follow(guest) => json(Libvirt::of(&guest)?.follow(&guest, Scope::Disks)),
         DiskQuestion::Accept(guest) => json(Libvirt::of(&guest)?.follow(&guest, Scope::All)),

@@ -12,7 +12,7 @@ use super::{disks, naming, qemu, xen};
 use crate::deadline::Deadline;
 use crate::operation::stored_definition;
 use crate::outcome::{AgentError, OcfCode};
-use crate::{cluster, image_locks, monitor_scripts};
+use crate::{cluster, image_locks, monitor_scripts, shared_disks};
 
 /// A guest that still boots misses the power button, so it is pressed again after this time.
 const BUTTON_INTERVAL: Duration = Duration::from_secs(5);
@@ -44,6 +44,7 @@ pub(super) fn start(guest: &mut Guest) -> Result<(), AgentError> {
         guest.destroy(&mut sight)?;
         let (mut client, _) = sight.libvirt.map_err(AgentError::generic)?;
         if let Ok(defined) = hafen_domain::Guest::of_running(&definition.xml) {
+            shared_disks::refuse_disks_in_use(&defined.disks, guest.deadline)?;
             cluster::refuse_stale_disks(
                 &guest.parameters.resource,
                 &defined.disks,

@@ -17,7 +17,7 @@ use crate::deadline::Deadline;
 use crate::operation::Operation;
 use crate::outcome::{AgentError, OcfCode};
 use crate::qmp::{Qmp, QmpError};
-use crate::{accel, cluster, image_locks};
+use crate::{accel, cluster, image_locks, shared_disks};
 
 /// The most that a monitor waits for QEMU unless told otherwise.
 const QMP_LIMIT: Duration = Duration::from_secs(20);
@@ -159,6 +159,7 @@ pub(crate) fn start(parameters: &Parameters, operation: &Operation) -> Result<Oc
         ..Disk::raw("", &file.to_string_lossy())
     };
     let disks: Vec<_> = parameters.disks.iter().map(disk).collect();
+    shared_disks::refuse_disks_in_use(&disks, deadline)?;
     cluster::refuse_stale_disks(&parameters.name, &disks, &DiskLog::default(), false)?;
     // From here on nobody may be told that a guest never ran here.
     instance.remove_note(Note::Arrival)?;

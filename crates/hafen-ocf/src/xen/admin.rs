@@ -109,7 +109,9 @@ pub(crate) fn guests() -> Result<Vec<Found>, String> {
             name: name.to_owned(),
             is_running: domain.is_some(),
             defined: first.map(|(_, guest)| guest.clone()),
-            live: first.zip(domain).and_then(|((_, guest), domain)| with_live_disks(guest, domain).ok()),
+            live: first
+                .zip(domain)
+                .and_then(|((_, guest), domain)| guest.with_xl_disks(&live_disks(domain).ok()?).ok()),
             obstacle,
             ..Found::default()
         }
@@ -117,7 +119,8 @@ pub(crate) fn guests() -> Result<Vec<Found>, String> {
     Ok(names.into_iter().map(found).collect())
 }
 
-fn with_live_disks(guest: &Guest, domain: &Domain) -> Result<Guest, String> {
+/// The specifications of a domain's disks.
+pub(super) fn live_disks(domain: &Domain) -> Result<Vec<String>, String> {
     let specification = |disk: &Value| {
         let text = |key: &str| disk[key].as_str().filter(|text| !text.is_empty());
         let access = if disk["readwrite"] == 1 { "rw" } else { "ro" };
@@ -127,18 +130,20 @@ fn with_live_disks(guest: &Guest, domain: &Domain) -> Result<Guest, String> {
         Some(format!("vdev={name},format={format},access={access},{kind}{script}target={path}"))
     };
     let config = xl().config(domain)?;
-    guest.with_xl_disks(
-        &config["disks"].as_array().into_iter().flatten().filter_map(specification).collect::<Vec<_>>(),
-    )
+    Ok(config["disks"].as_array().into_iter().flatten().filter_map(specification).collect())
 }
 
-fn find(name: &str) -> Result<Option<Domain>, String> {
+pub(super) fn find(name: &str) -> Result<Option<Domain>, String> {
     Ok(xl().guests()?.into_iter().find(|domain| domain.name == name))
 }
 
 /// The definition with the disks that the guest runs with.
 pub(crate) fn running(guest: &Guest) -> Result<Option<Guest>, String> {
-    find(&guest.name)?.map(|domain| with_live_disks(guest, &domain)).transpose()
+    let Some(domain) = find(&guest.name)? else { return Ok(None) };
+    let running = live_disks(&domain)?;
+    let live = guest.with_xl_disks(&running)?;
+    super::disks::renew_baseline(&domain, &running, guest.against(&live).is_none());
+    Ok(Some(live))
 }
 
 pub(crate) fn check(guest: &Guest) -> Result<(), String> {
@@ -154,7 +159,10 @@ pub(crate) fn balloon(guest: &Guest) -> Result<(), String> {
 
 /// Takes the guest's files out of the folder of those that start at boot.
 pub(crate) fn release(guest: &Guest) -> Result<(), String> {
-    xen_autostart::remove(&Paths::default(), &guest.name).map_err(|error| error.to_string())
+    xen_autostart::remove(&Paths::default(), &guest.name).map_err(|error| error.to_string())?;
+    // For the baseline of its disks, which the next comparison takes otherwise.
+    drop(running(guest));
+    Ok(())
 }
 
 /// The console of a resource, if it is a guest of xl here.

@@ -12,7 +12,7 @@ use super::{sessions, sizing};
 use crate::deadline::Deadline;
 use crate::operation::Operation;
 use crate::outcome::{AgentError, OcfCode};
-use crate::{cluster, hypervisor, monitor_scripts};
+use crate::{cluster, hypervisor, monitor_scripts, shared_disks};
 
 /// A guest that is still booting misses a request to shut down.
 const SHUTDOWN_INTERVAL: Duration = Duration::from_secs(10);
@@ -52,6 +52,7 @@ pub(super) fn start(guest: &Guest<'_>, config: &Config, stored: Option<String>) 
             );
             // Only libvirt's definitions can record a choice.
             defined.map_or(Ok(()), |defined| {
+                shared_disks::refuse_disks_in_use(&defined.disks, guest.xl.deadline)?;
                 cluster::refuse_stale_disks(
                     &guest.parameters.resource,
                     &defined.disks,

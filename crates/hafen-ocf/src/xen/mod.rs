@@ -2,6 +2,7 @@
 
 pub(crate) mod admin;
 mod config;
+pub(crate) mod disks;
 pub(crate) mod foreign;
 mod guest;
 mod lifecycle;

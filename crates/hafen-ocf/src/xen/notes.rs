@@ -21,6 +21,8 @@ pub(super) enum Note {
     Left,
     /// The id of a domain that the cluster paused, because somebody started it while the VM ran on another host.
     Foreign,
+    /// The id of a domain, and the baseline of its disks. This note is under the domain's name.
+    Disks,
 }
 
 impl Note {
@@ -33,6 +35,7 @@ impl Note {
             Self::Log => "log",
             Self::Left => "left",
             Self::Foreign => "foreign",
+            Self::Disks => "disks",
         }
     }
 }

@@ -47,6 +47,11 @@ impl Domain {
         Some(Self { name: rest.trim().to_owned(), id, memory_mib, cpus, flags, has_run })
     }
 
+    /// Whether it is neither paused, shut down nor dying.
+    pub(super) fn is_running(&self) -> bool {
+        self.flags.ends_with(b"----")
+    }
+
     pub(crate) fn is_paused(&self) -> bool {
         self.flags[2] == b'p'
     }

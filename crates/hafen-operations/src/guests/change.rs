@@ -281,7 +281,13 @@ impl Cluster {
         let (ids, guests): (Vec<_>, Vec<_>) =
             running.iter().filter_map(|(id, packed)| Some((id, Guest::unpack(packed).ok()?))).unzip();
         let mut session = Session::open(self.running()?, host)?;
-        let found: Vec<Option<String>> = session.ask(&Question::Differences(guests))?;
+        let found: Vec<Option<String>> = session.ask(&Question::Differences(guests.clone()))?;
+        for ((id, guest), how) in ids.iter().zip(&guests).zip(&found) {
+            if guest.hypervisor == Hypervisor::Xl && how.is_some() {
+                // xl has no events. If this fails, the difference stays reported, and the next comparison tries again.
+                let _ = self.follow(&mut session, id);
+            }
+        }
         let busy: Vec<String> = session.ask(&Question::Disks(DiskQuestion::Busy))?;
         let short = |how: String| {
             how.chars().filter(|sign| !sign.is_control()).take(DIFFERENCE_LETTERS_MAXIMUM).collect::<String>()

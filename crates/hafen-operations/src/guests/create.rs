@@ -187,6 +187,23 @@ impl Prepared {
         self.hosts.fit(&self.base, guest.hypervisor, &needs.collect(), &[])
     }
 
+    /// The previous release copies only the top image, so the copy would share the backing files that its original may write.
+    fn must_be_able_to_merge(&mut self, home: &str, files: &[NewFile]) -> Result<(), Failure> {
+        let is_current = self.hosts.is_current(home);
+        for image in
+            files.iter().filter(|file| file.is_qcow2 && !is_current).filter_map(|file| file.original.as_ref())
+        {
+            let chains: Vec<Vec<String>> = self.hosts.ask(home, &Question::Bases(vec![image.clone()]))?;
+            // That release reports no backing files of a device.
+            if image.starts_with("/dev/") || !chains.concat().is_empty() {
+                return refuse(format!(
+                    "{home} has an older release, which cannot merge {image} with its backing files. Upgrade {home}"
+                ));
+            }
+        }
+        Ok(())
+    }
+
     fn add_new(
         &mut self,
         guest: Guest,
@@ -346,6 +363,7 @@ impl Cluster {
             .collect();
         let fit = change.fit_new(&guest, &files)?;
         change.judge(name, &guest, &fit, restrict)?;
+        change.must_be_able_to_merge(&fit.home, &files)?;
         change.original = Some(vm.to_owned());
         let id = guest.id();
         change.add_new(guest, &fit, files, &[("target-role", "Stopped")])?;

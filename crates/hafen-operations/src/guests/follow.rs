@@ -23,12 +23,12 @@ impl Cluster {
         }
     }
 
-    fn follow(&mut self, session: &mut Session, vm: &str) -> Result<(), Failure> {
+    pub(super) fn follow(&mut self, session: &mut Session, vm: &str) -> Result<(), Failure> {
         let cib = self.cib(false)?;
-        let Some(resource) = cib
-            .resource(vm)
-            .filter(|_| virtual_machine(&cib, vm).is_some_and(|vm| vm.agent == VmAgent::HafenLibvirt))
-        else {
+        let Some(resource) = cib.resource(vm).filter(|_| {
+            virtual_machine(&cib, vm)
+                .is_some_and(|vm| matches!(vm.agent, VmAgent::HafenLibvirt | VmAgent::HafenXen))
+        }) else {
             return Ok(());
         };
         // A VM that starts from a file gets a definition in the cluster when its disks change. That counts before the file.

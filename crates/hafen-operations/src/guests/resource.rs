@@ -57,6 +57,12 @@ impl Ban {
     }
 }
 
+/// Whether the checks have found that a host cannot run a VM.
+#[must_use]
+pub fn is_unfit(cib: &Cib, vm: &str, host: &str) -> bool {
+    [Ban::Unfit, Ban::Lacking].iter().any(|ban| cib.document().by_id(&ban.id(vm, host)).is_some())
+}
+
 /// Whether any constraint keeps a VM off a host by their names.
 pub(super) fn is_banned(cib: &Cib, vm: &str, host: &str) -> bool {
     let wanted = [("rsc", vm), ("node", host), ("score", "-INFINITY")];

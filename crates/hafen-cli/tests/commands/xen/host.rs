@@ -81,8 +81,12 @@ impl Host {
     }
 
     pub(crate) fn command(&self, action: &str) -> Command {
+        self.hafen(&["ocf", "xen", action])
+    }
+
+    pub(crate) fn hafen(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_hafen"));
-        command.args(["ocf", "xen", action]).envs(self.parameters.clone());
+        command.args(arguments).envs(self.parameters.clone());
         command.env("PATH", format!("{BIN}:/usr/bin:/bin")).env("OCF_RESOURCE_INSTANCE", "vm");
         for (variable, file) in
             [("XEN_HOST", ""), ("HA_RSCTMP", "run"), ("HAFEN_SYSFS", "sys"), ("CIB_file", "cib.xml")]

@@ -77,3 +77,30 @@ pub(crate) fn a_vm_that_cannot_fail_over_or_migrate_is_named() -> Option<()> {
     until("it starts in spite of the parameter", || stand.host_of(first, "vm1") == second);
     Some(())
 }
+
+pub(crate) fn two_vms_never_start_on_one_disk() -> Option<()> {
+    let stand = Stand::cluster(2)?;
+    let (shared, [first, _]) = (stand.shared(), stand.tiny("vm1", "--disk 2M"));
+    let settle = |command: &str| stand.run(first, &format!("{command}; hafen crm_resource --wait"));
+    settle("hafen vm create vm2 --kvm --memory 16 --disk 2M --stopped");
+    settle("for vm in vm1 vm2; do hafen crm resource param $vm set force_stop true; done");
+    stand.run(
+        first,
+        &format!("ln {shared}/vm2-disk1.img {shared}/link && virsh attach-disk vm1 {shared}/link vdb"),
+    );
+    stand.comes_to_say("hafen vm show vm1", "/link", true);
+    stand.said(first, "hafen vm start vm2");
+    stand.comes_to_say("hafen crm_mon -1", "vm2-disk1.img is also a disk of vm1", true);
+
+    // Of two that start together, one runs.
+    settle("hafen crm configure property stop-all-resources=true");
+    settle("hafen crm resource cleanup vm2");
+    settle("hafen crm configure property stop-all-resources=false");
+    stand.comes_to_say("hafen crm_mon -1", "is also a disk of vm", true);
+    assert_eq!(stand.run(first, "hafen vm list | grep -c '^vm. *running'"), "1");
+
+    settle("hafen vm stop vm1");
+    settle("hafen crm resource cleanup vm2");
+    stand.comes_to_say("hafen vm list | xargs", "vm2 running", true);
+    Some(())
+}

@@ -64,3 +64,23 @@ pub(crate) fn waits_for_a_lock() -> Option<()> {
     assert!(stand.state("host1").starts_with("running"));
     Some(())
 }
+
+pub(crate) fn refuses_a_clone_without_room() -> Option<()> {
+    let stand = Stand::cluster(2)?;
+    let run = |command: &str| stand.run("host1", &format!("cd {} && {command}", stand.shared()));
+    run("mkdir /run/small && mount -t tmpfs -o size=2m tmpfs /run/small");
+    run(
+        "head -c 4M /dev/urandom | tee base >full.img && echo data >sparse.img && truncate -s 64M sparse.img",
+    );
+    run("qemu-img create -f qcow2 -b base -F raw top.qcow2");
+    let clone = |vm: &str, disk: &str| {
+        run(&format!("hafen vm create {vm} --kvm --memory 16 --stopped --disk {disk}"));
+        format!("hafen vm clone {vm} {vm}2 --thin --restrict --folder /run/small")
+    };
+    for (vm, disk) in [("full", "full.img"), ("top", "top.qcow2")] {
+        stand.refuses("host1", &clone(vm, disk), 65, &["it needs", "are free"]);
+    }
+    run(&clone("sparse", "sparse.img"));
+    assert_eq!(run("cmp sparse.img /run/small/sparse2-disk1.img && ls /run/small"), "sparse2-disk1.img");
+    Some(())
+}

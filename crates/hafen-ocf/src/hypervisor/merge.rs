@@ -1,0 +1,59 @@
+//! Copies a qcow2 image with its backing files into one. A copy that shared them would be ruined when the original commits into one.
+
+use std::io;
+use std::process::Command;
+
+use hafen_operations::hypervisor::{COPY_TIMEOUT, NewFile};
+use serde::Deserialize;
+
+use super::{deadline, images};
+use crate::deadline::Deadline;
+use crate::program;
+
+/// The size of a merged copy, in bytes.
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) struct Size {
+    /// With the data that the original holds now.
+    pub(super) required: u64,
+    /// When the guest has written all of it.
+    pub(super) fully_allocated: u64,
+}
+
+/// A copy whose original reads from other files.
+pub(super) struct Merge<'a> {
+    original: &'a str,
+    copy: &'a str,
+    pub(super) size: Size,
+}
+
+impl<'a> Merge<'a> {
+    /// None if the new file needs no merge.
+    pub(super) fn of(wanted: &'a NewFile) -> io::Result<Option<Self>> {
+        let original = wanted.original.as_deref().filter(|_| wanted.is_qcow2);
+        let Some(original) = original.filter(|image| images::has_parts(image.as_ref())) else {
+            return Ok(None);
+        };
+        if images::layers(original.as_ref(), true).iter().any(|layer| layer.is_encrypted) {
+            return Err(io::Error::other(format!(
+                "{original} is encrypted and has backing files. Merge them with `virsh blockpull` while its VM runs"
+            )));
+        }
+        let size = serde_json::from_str(&qemu_img("measure", &["--output=json", original], deadline())?)?;
+        Ok(Some(Self { original, copy: &wanted.path, size }))
+    }
+
+    pub(super) fn write(&self) -> io::Result<()> {
+        // Its default cache mode never flushes.
+        qemu_img("convert", &["-t", "writeback", self.original, self.copy], Deadline::after(COPY_TIMEOUT))
+            .map(drop)
+    }
+}
+
+fn qemu_img(verb: &str, arguments: &[&str], deadline: Deadline) -> io::Result<String> {
+    program::output(
+        Command::new("qemu-img").args([verb, "-f", "qcow2", "-O", "qcow2"]).args(arguments),
+        deadline,
+    )
+    .map_err(|error| io::Error::other(format!("qemu-img {verb} failed ({error})")))
+}
