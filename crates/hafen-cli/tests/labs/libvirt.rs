@@ -138,6 +138,11 @@ fn full_a_clone_that_would_fill_its_pool_is_refused_before_it_writes() {
 }
 
 #[test]
+fn full_a_libvirtd_that_starts_slowly_is_not_killed() {
+    life::libvirtd_may_start_slowly();
+}
+
+#[test]
 fn full_no_vm_runs_on_a_base_that_another_has_written() {
     mistakes::no_vm_runs_on_a_base_that_another_has_written();
 }

@@ -18,6 +18,10 @@ use crate::deadline::Deadline;
 const PID_FILE: &str = "/run/libvirtd.pid";
 /// The least time between two restarts.
 const RESTART_INTERVAL_SECONDS: i64 = 300;
+/// A new libvirtd answers only after it has probed QEMU and reconnected to its domains. A restart would begin that again.
+const STARTUP_SECONDS: u64 = 120;
+/// The unit of the times in `/proc`.
+const TICKS_PER_SECOND: u64 = 100;
 
 fn lock_file(name: &str) -> io::Result<File> {
     hafen_sys::closed_folder(Path::new(STATE_DIR))?;
@@ -30,7 +34,7 @@ pub(super) fn protect_migration() -> io::Result<File> {
     file.lock_shared().map(|()| file)
 }
 
-/// Restarts libvirtd, or waits for the agent that does. The error says why not.
+/// Restarts libvirtd, unless it is starting, or waits for the agent that does. The error says why not.
 pub(super) fn restart(hangs: bool, deadline: Deadline) -> io::Result<()> {
     if !["/usr/sbin", "/usr/local/sbin"].iter().any(|folder| Path::new(folder).join("libvirtd").exists()) {
         return Err(io::Error::other("install libvirt-daemon-system"));
@@ -55,6 +59,9 @@ pub(super) fn restart(hangs: bool, deadline: Deadline) -> io::Result<()> {
     if hangs && qemu::has_ending_process() {
         return Err(io::Error::other("it waits for a QEMU process to end"));
     }
+    if hangs && is_starting(now.unsigned_abs()) == Some(true) {
+        return Ok(());
+    }
     stamp.write_all_at(format!("{now:<20}").as_bytes(), 0)?;
     eprintln!(
         "WARNING: libvirtd {}; restarting it",
@@ -73,9 +80,21 @@ pub(super) fn restart(hangs: bool, deadline: Deadline) -> io::Result<()> {
     result.recv_timeout(deadline.left()).unwrap_or_else(|_| Err(io::Error::other("it is being restarted")))
 }
 
+fn pid() -> Option<u32> {
+    fs::read_to_string(PID_FILE).ok()?.trim().parse().ok()
+}
+
+/// Whether libvirtd is new, and not stopped by a signal.
+fn is_starting(uptime_seconds: u64) -> Option<bool> {
+    let process = hafen_sys::process_status(pid()?).ok()?;
+    let is_stopped = fs::read_to_string(format!("/proc/{}/status", process.pid)).ok()?.contains("State:\tT");
+    let is_new = uptime_seconds < process.start_time_ticks / TICKS_PER_SECOND + STARTUP_SECONDS;
+    Some(is_new && process.state.is_running() && !is_stopped)
+}
+
 /// The service manager would wait minutes for it, and meanwhile it could carry out old requests.
 fn kill(deadline: Deadline) -> Option<bool> {
-    let pid = fs::read_to_string(PID_FILE).ok()?.trim().parse().ok()?;
+    let pid = pid()?;
     let process = PidFd::open(pid).ok()?;
     fs::read_to_string(format!("/proc/{pid}/comm")).ok().filter(|name| name.trim() == "libvirtd")?;
     process.signal(Signal::KILL).ok()?;

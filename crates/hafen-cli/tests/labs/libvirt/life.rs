@@ -142,3 +142,20 @@ pub(crate) fn libvirtd_may_wait_for_a_process() -> Option<()> {
     assert_eq!(stand.status("host2").fencings, Vec::<String>::new());
     Some(())
 }
+
+pub(crate) fn libvirtd_may_start_slowly() -> Option<()> {
+    let stand = Stand::with_guest("")?;
+    let hook =
+        r"#!/bin/sh\ntest $2 != reconnect || { echo begun >>/run/hook; sleep 30; echo ended >>/run/hook; }\n";
+    stand.run(
+        "host1",
+        &format!("cd /etc/libvirt && mkdir -p hooks && printf '{hook}' >hooks/qemu && chmod +x hooks/qemu"),
+    );
+    stand.run("host1", "lab-service restart libvirtd");
+    stand.comes_to_say("cat /run/hook", "begun", true);
+    let pid = stand.run("host1", "rm -f /run/hafen/libvirt/restarted; cat /run/libvirtd.pid");
+    stand.comes_to_say("cat /run/hook", "ended", true);
+    assert_eq!(stand.run("host1", "cat /run/libvirtd.pid"), pid);
+    stand.runs_on("host1", 1);
+    Some(())
+}
