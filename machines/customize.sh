@@ -30,6 +30,8 @@ mv usr/bin/ipmitool usr/bin/ipmitool.real
 printf '#!/bin/sh\nexec /usr/bin/ipmitool.real -C 3 "$@"\n' >usr/bin/ipmitool
 chmod +x usr/bin/ipmitool
 chroot . systemctl enable lab-network.service
+# Root's user manager would stop and start between two logins, which overloads a machine that was just loaded from a snapshot.
+install -D -m 644 /dev/null var/lib/systemd/linger/root
 # What costs time under emulation and is of no use here.
 for unit in getty.target serial-getty@.service apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer fstrim.timer \
     e2scrub_all.timer e2scrub_reap.service systemd-binfmt.service systemd-firstboot.service systemd-pstore.service ldconfig.service \

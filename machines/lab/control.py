@@ -8,6 +8,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from . import images, san
@@ -90,8 +91,7 @@ def start_rack(requests: list[str], hosts: list[str], *, stays: bool) -> None:
         retry(lambda: ask("hosts"), 30, 0.1)
         for request in requests:
             ask(request)
-        for host in hosts:
-            await_boot(host)
+        list(ThreadPoolExecutor().map(await_boot, hosts))
     except BaseException:
         for file in sorted(STATE.glob("*.log")):
             print(f"--- {file.name}\n{file.read_text(errors='replace')[-2000:]}", file=sys.stderr)

@@ -11,6 +11,7 @@ import socket
 import sys
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict
 from pathlib import Path
 
@@ -78,8 +79,7 @@ class Rack:
         try:
             for machine in running:
                 machine.monitor("stop")
-            for machine in running:
-                machine.save_memory(folder / f"{machine.name}.memory")
+            list(ThreadPoolExecutor().map(lambda one: one.save_memory(folder / f"{one.name}.memory"), running))
             run("cp", STATE / "spec.json", *STATE.glob("*.qcow2"), *STATE.glob("*.disk"), folder)
         finally:
             for machine in running:
@@ -87,8 +87,7 @@ class Rack:
 
     def load(self, folder: Path) -> None:
         saved = {self.machine(file.stem): file for file in folder.glob("*.memory")}
-        for machine, file in saved.items():
-            machine.load_memory(file)
+        list(ThreadPoolExecutor().map(Machine.load_memory, saved, saved.values()))
         for machine in saved:
             machine.monitor("cont")
 
