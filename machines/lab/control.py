@@ -16,7 +16,7 @@ from .client import ask, is_up, rack_pid
 from .common import GUESTS, NETWORKS, SOURCES, STATE, LabError, number, run
 from .machine import Spec
 
-BOOT_LIMIT_S = 300
+BOOT_LIMIT_S = 600
 PAUSE_LIMIT_S = 4
 SSH_OPTIONS = (
     "StrictHostKeyChecking=no UserKnownHostsFile=/dev/null LogLevel=ERROR BatchMode=yes ConnectTimeout=20 "

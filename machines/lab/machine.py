@@ -19,9 +19,10 @@ LINUX_OPTIONS = (
     "cgroup.memory=nokmem cgroup.memory=nosocket systemd.setenv=SYSTEMCTL_SKIP_SYSV=1"
 )
 # Without eager-fpu and xsave=0, FPU state leaks between domains under emulation.
+# A timer tick makes the emulator flush its caches several times, so ticks are 20 ms apart.
 XEN_OPTIONS = (
     "com1=115200,8n1 console=com1 dom0_mem=768M,max:768M spec-ctrl=no,eager-fpu=yes xsave=0 xpti=no smap=0 smep=0 "
-    "bootscrub=0 no-real-mode watchdog=0 sched=credit"
+    "bootscrub=0 no-real-mode watchdog=0 sched=credit timer_slop=20000000"
 )
 MONITOR_LIMIT_S = 120
 
@@ -131,7 +132,7 @@ class Machine:
         else:
             kernel, append, initrd = "vmlinux", f"{linux} console=ttyS0", f"{boot}/initrd"
         if self.spec.hypervisor:
-            # libvirt 9 has no model for the emulated AMD processor under Xen.
-            text += " -cpu max,-vmx,-svm,vendor=GenuineIntel"
+            # libvirt 9 has no model for the emulated AMD processor under Xen. With ERMS, Linux copies byte by byte.
+            text += " -cpu max,-vmx,-svm,-erms,-fsrm,vendor=GenuineIntel"
         kernel = self.spec.hypervisor or f"{boot}/{kernel}"
         return [*text.split(), "-kernel", kernel, "-append", append, "-initrd", initrd]
