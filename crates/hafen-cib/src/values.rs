@@ -132,6 +132,11 @@ pub fn parse_duration_ms(text: &str) -> Option<u64> {
     }
 }
 
+/// Whether a time has a fraction other than zero, which the parsers drop: `2.5m` is read as `2m`.
+pub fn has_fraction(text: &str) -> bool {
+    text.split_once('.').is_some_and(|(_, rest)| split_number(rest).0.bytes().any(|digit| digit != b'0'))
+}
+
 fn parse_iso_duration(text: &str) -> Option<u64> {
     const DAY_SECONDS: u64 = 86_400;
     let mut seconds: u64 = 0;

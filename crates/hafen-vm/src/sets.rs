@@ -1,5 +1,6 @@
 //! Named values of resources: `nvpair`s in sets, by Pacemaker's rules of who wins.
 
+use hafen_cib::values::Score;
 use hafen_cib::{Document, Element, NodeId};
 
 /// The sets of one kind (`meta_attributes`, `instance_attributes`) of an element that have no rule: highest score first,
@@ -11,11 +12,7 @@ fn plain_sets<'a>(element: Element<'a>, kind: &str) -> Vec<Element<'a>> {
         None => Some(set),
     });
     let mut sets: Vec<Element<'a>> = resolved.filter(|set| set.child("rule").is_none()).collect();
-    let score = |set: &Element<'a>| match set.attribute("score") {
-        Some("INFINITY" | "+INFINITY") => i64::MAX,
-        Some("-INFINITY") => i64::MIN,
-        score => score.and_then(|text| text.parse().ok()).unwrap_or(0),
-    };
+    let score = |set: &Element<'a>| set.attribute("score").and_then(Score::parse).unwrap_or_default();
     sets.sort_by_key(|set| std::cmp::Reverse(score(set)));
     sets
 }

@@ -141,10 +141,10 @@ impl Preferences {
 
     fn set(&mut self, name: &str, value: &str) -> Result<(), String> {
         let known = known(name)?;
-        let value = match (&known.values, value) {
-            (Values::Words(YES_OR_NO), "true" | "on" | "1") => "yes",
-            (Values::Words(YES_OR_NO), "false" | "off" | "0") => "no",
-            (_, value) => value,
+        let value = match (&known.values, hafen_cib::values::parse_boolean(value)) {
+            (Values::Words(YES_OR_NO), Some(true)) => "yes",
+            (Values::Words(YES_OR_NO), Some(false)) => "no",
+            _ => value,
         };
         if let Values::Words(words) = known.values
             && !words.contains(&value)

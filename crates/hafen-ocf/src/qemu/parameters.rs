@@ -381,6 +381,8 @@ mod tests {
 
     #[test]
     fn times_have_units() {
+        assert!(parse_time("x", "2.5m").is_err());
+        assert_eq!(parse_time("x", "PT2M").ok(), Some(Duration::from_secs(120)));
         for (text, milliseconds) in
             [("5", 5000), ("5s", 5000), ("250ms", 250), ("2m", 120_000), ("1 h", 3_600_000)]
         {

@@ -45,7 +45,7 @@ impl<'a> Teller<'_, 'a> {
         ids.extend(asked.filter_map(|constraint| constraint.attribute("ticket")));
         let truth = |state: Option<Element<'a>>, name| {
             let value = state.and_then(|state| state.attribute(name)).unwrap_or_default();
-            ["1", "y", "yes", "on", "true"].iter().any(|word| value.eq_ignore_ascii_case(word))
+            score::is_true(value)
         };
         let of = |id| {
             let state = states.iter().copied().find(|state| state.attribute("id") == Some(id));
