@@ -3,6 +3,7 @@
 mod agents;
 mod constraints;
 pub(crate) mod machines;
+pub(crate) mod values;
 
 use std::collections::BTreeSet;
 
@@ -36,6 +37,8 @@ impl Findings {
         found.warnings.extend(new.map(|finding| format!("warning: {}", text(&finding))));
         found.meta_attributes(before, after);
         found.misspelt_operations(before, after);
+        let unreadable = |cib: &Cib| Self { errors: values::errors(cib), warnings: values::warnings(cib) };
+        found.extend_with_new(unreadable(after), &unreadable(before));
         found.warnings.extend(constraints::warnings(before, after));
         found.warnings.extend(machines::harm(before, after).iter().map(|harm| format!("warning: {harm}")));
         found

@@ -3,6 +3,7 @@
 //! A finding says what is wrong, on which line, and what to do about it.
 
 mod devices;
+mod fallbacks;
 mod fencing;
 mod old_names;
 mod quorum;
@@ -68,6 +69,7 @@ pub fn check(cib: &Cib) -> Vec<Finding> {
     devices::check(&mut checker);
     fencing::check(&mut checker);
     quorum::check(&mut checker);
+    fallbacks::check(&mut checker);
     old_names::check(&mut checker);
     checker.in_order()
 }
@@ -91,6 +93,7 @@ pub fn check_writing(cib: &Cib) -> Vec<Finding> {
     structure::check(&mut checker);
     references::check(&mut checker);
     values::check(&mut checker);
+    fallbacks::check(&mut checker);
     old_names::check(&mut checker);
     checker.findings
 }

@@ -95,7 +95,7 @@ fn wrong_value(pair: Element<'_>) -> Option<String> {
 }
 
 /// The options that a set may hold, where they are known.
-fn options_of(set: Element<'_>) -> Option<&'static [OptionInfo]> {
+pub(super) fn options_of(set: Element<'_>) -> Option<&'static [OptionInfo]> {
     match (set.name(), set.parent().map_or("", Element::name)) {
         ("cluster_property_set", _) => Some(CLUSTER_OPTIONS),
         ("meta_attributes", "op" | "op_defaults") => Some(OPERATION_OPTIONS),

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use hafen_cib::{Cib, Element};
-use hafen_domain::Guest;
 use hafen_operations::pitfalls;
 use hafen_vm::{DEFINITION, virtual_machine, virtual_machines};
 
@@ -37,9 +36,6 @@ fn faults(cib: &Cib) -> Vec<String> {
         let mut holders = std::iter::successors(cib.document().by_id(&id), |one| one.parent());
         if holders.any(|one| matches!(one.name(), "clone" | "master")) {
             all.push(format!("{id}: in a clone, this machine runs on several hosts at once, which destroys a disk that they share"));
-        }
-        if Guest::stored(cib, &id).is_some_and(|guest| guest.is_err()) {
-            all.push(format!("{id}: `definition` cannot be read. `hafen vm edit {id}` changes it"));
         }
     }
     for constraint in cib.constraints().into_iter().flat_map(Element::children) {

@@ -1,0 +1,147 @@
+//! Unreadable values whose parsers `hafen-cib` does not have: those of rules, and packed files.
+
+use std::io::{self, Read};
+
+use hafen_cib::{Cib, Element};
+use hafen_domain::Guest;
+use hafen_scheduler::date;
+
+/// Limit of how much of the site file is unpacked for the check.
+const UNPACKED_BYTES_MAXIMUM: u64 = 1 << 20;
+
+/// The VM definitions and the site file, if they are damaged.
+pub(super) fn errors(cib: &Cib) -> Vec<String> {
+    let mut all = Vec::new();
+    for vm in cib.primitives() {
+        let id = vm.id();
+        if matches!((vm.class(), vm.provider(), vm.agent_type()), ("ocf", "hafen", "libvirt" | "xen"))
+            && Guest::stored(cib, id).is_some_and(|guest| guest.is_err())
+        {
+            all.push(format!("error: {id}: `definition` cannot be read. `hafen vm edit {id}` changes it"));
+        }
+    }
+    if cib.property("site-file").is_some_and(|packed| !can_unpack(packed)) {
+        all.push("error: the property `site-file` cannot be read. `hafen site apply` sets it".to_owned());
+    }
+    all
+}
+
+fn can_unpack(packed: &str) -> bool {
+    hafen_vm::unpack(packed)
+        .is_ok_and(|text| io::copy(&mut text.take(UNPACKED_BYTES_MAXIMUM), &mut io::sink()).is_ok())
+}
+
+/// The dates, ranges and numbers that are not read as they are written.
+pub(crate) fn warnings(cib: &Cib) -> Vec<String> {
+    let mut all = Vec::new();
+    for element in cib.configuration().into_iter().flat_map(Element::descendants) {
+        for (name, value) in element.attributes() {
+            let is_pair = element.name() == "nvpair" && name == "value";
+            let name = if is_pair { element.attribute("name").unwrap_or(name) } else { name };
+            if let Some(problem) = problem(element, name, value) {
+                all.push(format!(
+                    "warning: {}: `{name}={value}` {problem}",
+                    element.id().unwrap_or_default()
+                ));
+            }
+        }
+    }
+    for one in cib.primitives().filter(|one| (one.provider(), one.agent_type()) == ("hafen", "replicas")) {
+        if let Some(rate) = one.instance_attribute("sync_rate").filter(|rate| rate.parse::<u64>().is_err()) {
+            all.push(format!("warning: {}: `sync_rate={rate}` is ignored; write a whole number", one.id()));
+        }
+    }
+    all
+}
+
+fn problem(element: Element<'_>, name: &str, value: &str) -> Option<&'static str> {
+    match (element.name(), name) {
+        (_, "id") => None,
+        ("date_expression", "start" | "end") | ("op" | "nvpair", "interval-origin") => date_problem(value),
+        ("date_spec", "moon" | "yearsdays")
+        | ("duration", "moon" | "yearsdays" | "monthdays" | "weekdays" | "weekyears") => {
+            Some("is ignored; remove it")
+        }
+        ("date_spec", _) => range_problem(value),
+        ("duration", _) => value.trim().parse::<i64>().is_err().then_some("is not a whole number"),
+        ("expression", "value") if element.attribute("value-source").is_none_or(|from| from == "literal") => {
+            match element.attribute("type")? {
+                "integer" => value.trim().parse::<i64>().is_err().then_some("is not a whole number"),
+                "number" => value.trim().parse::<f64>().is_err().then_some("is not a number"),
+                _ => None,
+            }
+        }
+        _ => None,
+    }
+}
+
+fn date_problem(text: &str) -> Option<&'static str> {
+    if date::parse(text, 0).is_none() {
+        return Some("is not a date; write one such as 2026-12-31 18:00:00");
+    }
+    let clock = text.split([' ', 'T']).nth(1)?;
+    let (_, offset) = clock.split_once(['+', '-'])?;
+    let is_utc = offset.chars().all(|sign| matches!(sign, '0' | ':'));
+    (!is_utc).then_some("is read without its offset; put a space before the offset")
+}
+
+fn range_problem(text: &str) -> Option<&'static str> {
+    let (low, high) = text.split_once('-').unwrap_or((text, text));
+    let bound =
+        |end: &str, open: i64| if end.is_empty() { Some(open) } else { end.trim().parse::<i64>().ok() };
+    match bound(low, i64::MIN).zip(bound(high, i64::MAX)).filter(|_| !matches!(text, "" | "-")) {
+        Some((low, high)) => (low > high).then_some("never matches; join two ranges with `or`"),
+        None => Some("is not a range; write one such as 9, 9-16 or 9-"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn cib(configuration: &str) -> Cib {
+        Cib::parse(&format!("<cib><configuration>{configuration}</configuration></cib>")).expect("parses")
+    }
+
+    fn resource(agent: &str, set: &str, name: &str, value: &str) -> Cib {
+        cib(&format!(
+            r#"<resources><primitive id="r" class="ocf" provider="hafen" type="{agent}">
+            <{set} id="s"><nvpair id="n" name="{name}" value="{value}"/></{set}></primitive></resources>"#
+        ))
+    }
+
+    #[test]
+    fn unreadable_parts_of_rules_are_reported() {
+        for (start, good, bad) in [
+            ("date_expression end", "2026-W46-2", "31.12.2026"),
+            ("date_expression start", "2026-12-31T18:00:00 +02:00", "2026-12-31T18:00:00+02:00"),
+            ("op interval-origin", "02:00", "midnight"),
+            ("date_spec hours", "22-", "22-6"),
+            ("date_spec weekdays", "1-5", "1,5"),
+            ("duration hours", "2", "1.5"),
+            ("expression type=\"number\" value", "1.5", "4G"),
+        ] {
+            let count = |value: &str| warnings(&cib(&format!(r#"<{start}="{value}" id="x"/>"#))).len();
+            assert_eq!([good, bad].map(count), [0, 1], "{start}");
+        }
+    }
+
+    #[test]
+    fn an_unreadable_sync_rate_is_reported() {
+        let count =
+            |rate: &str| warnings(&resource("replicas", "instance_attributes", "sync_rate", rate)).len();
+        assert_eq!(["100", "100M"].map(count), [0, 1]);
+    }
+
+    #[test]
+    fn damaged_packed_values_are_errors() {
+        let count = |agent: &str| errors(&resource(agent, "meta_attributes", "definition", "x")).len();
+        assert_eq!(["libvirt", "xen", "qemu"].map(count), [1, 1, 0]);
+        let packed = hafen_vm::pack("a site");
+        for (value, count) in [(packed.as_str(), 0), (&packed[..16], 1), ("x", 1)] {
+            let mut cib = Cib::new();
+            cib.set_property("site-file", value);
+            assert_eq!(errors(&cib).len(), count, "{value}");
+        }
+    }
+}
