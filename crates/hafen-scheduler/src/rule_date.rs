@@ -3,7 +3,7 @@
 use hafen_cib::Element;
 
 use crate::date::{self, Fields, Seconds};
-use crate::input::rules::{duration, spec_matches};
+use crate::input::rules::{date_range, spec_matches};
 
 /// Where a moment stands to a date expression.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,7 +37,7 @@ pub fn standing(condition: Element<'_>, now: Seconds) -> Standing {
             None => Standing::Undetermined,
         },
         "in_range" => {
-            let end = end.or_else(|| Some(duration(condition.child("duration")?).after(start?)));
+            let Some((start, end)) = date_range(condition, now) else { return Standing::Undetermined };
             match (start, end) {
                 (None, None) => Standing::Undetermined,
                 (Some(start), _) if now < start => Standing::Before,
@@ -79,4 +79,30 @@ fn beside(spec: Element<'_>, now: Fields) -> Standing {
         }
     }
     Standing::Undetermined
+}
+
+#[cfg(test)]
+mod tests {
+    use hafen_cib::Document;
+
+    /// The answers are those of `crm_simulate` at 2023-11-14 22:13:20 UTC.
+    #[test]
+    fn unusual_date_expressions_hold_as_in_pacemaker() {
+        for (attributes, child, holds) in [
+            (r#"start="junk" end="2030-01-01""#, "", false),
+            (r#"start="2020-01-01" end="junk""#, "", false),
+            (r#"start="2023-11-14""#, r#"<duration days="1" hours="x"/>"#, false),
+            (r#"start="2023-11-14""#, r#"<duration days="1.5"/>"#, true),
+            (r#"start="2023-10-01 01:00:00 +03:00""#, r#"<duration months="1" days="14" hours="1"/>"#, true),
+            (r#"operation="date_spec""#, r#"<date_spec hours="022"/>"#, true),
+            (r#"operation="date_spec""#, r#"<date_spec hours="22,23"/>"#, false),
+            (r#"operation="date_spec""#, r#"<date_spec hours="-"/>"#, false),
+        ] {
+            let rule = format!(
+                r#"<rule id="r"><date_expression id="d" {attributes}>{child}</date_expression></rule>"#
+            );
+            let document = Document::parse(&rule).expect("parses");
+            assert_eq!(crate::rule_holds_at(document.root(), 1_700_000_000), holds, "{rule}");
+        }
+    }
 }

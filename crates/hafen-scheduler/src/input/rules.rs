@@ -209,7 +209,7 @@ fn date_holds(condition: Element<'_>, input: &RuleInput<'_>, next: &mut NextChan
         }
         "date_spec" => condition.child("date_spec").is_some_and(|spec| spec_matches(spec, now)),
         "in_range" => {
-            let end = end.or_else(|| Some(duration(condition.child("duration")?).after(start?)));
+            let Some((start, end)) = date_range(condition, now) else { return false };
             if start.is_none() && end.is_none() {
                 return false;
             }
@@ -229,7 +229,26 @@ fn date_holds(condition: Element<'_>, input: &RuleInput<'_>, next: &mut NextChan
     }
 }
 
-pub(crate) fn duration(element: Element<'_>) -> Span {
+/// The start and end of an `in_range` expression. `None` if a part cannot be read: that does not leave the range open.
+pub(crate) fn date_range(condition: Element<'_>, now: Seconds) -> Option<(Option<Seconds>, Option<Seconds>)> {
+    let bound = |name: &str| match condition.attribute(name) {
+        Some(text) => date::parse(text, now).map(Some),
+        None => Some(None),
+    };
+    let (start, end) = (bound("start")?, bound("end")?);
+    let (Some(from), None, Some(length)) = (start, end, condition.child("duration")) else {
+        return Some((start, end));
+    };
+    let units = ["years", "months", "weeks", "days", "hours", "minutes", "seconds"];
+    for text in units.into_iter().filter_map(|unit| length.attribute(unit)) {
+        score::leading_integer(text)?;
+    }
+    // Months count in the calendar of the start's own zone.
+    let offset = condition.attribute("start").map_or(0, date::offset);
+    Some((start, Some(duration(length).after(from + offset) - offset)))
+}
+
+fn duration(element: Element<'_>) -> Span {
     let read = |name: &str| {
         element
             .attribute(name)
@@ -267,9 +286,9 @@ pub(crate) fn spec_matches(spec: Element<'_>, now: Seconds) -> bool {
 
 fn in_range(range: &str, value: i64) -> bool {
     let Some((low, high)) = range.split_once('-') else {
-        return score::leading_integer(range) == Some(value);
+        return score::whole_integer(range.trim_end()) == Some(value);
     };
     // An end that is left out is open; one that is no number makes the range void.
     let holds = |end: &str, test: &dyn Fn(i64) -> bool| end.is_empty() || end.trim().parse().is_ok_and(test);
-    holds(low, &|low| value >= low) && holds(high, &|high| value <= high)
+    range != "-" && holds(low, &|low| value >= low) && holds(high, &|high| value <= high)
 }
