@@ -9,6 +9,7 @@ mod pen;
 mod remote;
 mod resources;
 mod rules;
+mod spelling;
 
 use std::collections::BTreeSet;
 
@@ -143,7 +144,9 @@ pub fn generate(seed: u64) -> Tree {
         tickets: Vec::new(),
         fencing: true,
     };
-    world.cib()
+    let mut cib = world.cib();
+    spelling::vary(&mut cib, &mut other);
+    cib
 }
 
 impl World {

@@ -4,6 +4,43 @@ use super::World;
 use crate::themes::Theme;
 use crate::tree::Tree;
 
+/// Dates up to the time of the CIBs.
+const EARLIER: &[&str] = &[
+    "2023-11-14",
+    "2023-318",
+    "2023-W46-2",
+    "20231114",
+    "2023-11-14 21:00:00",
+    "2023-W46-2T21:00:00",
+    "20231114T210000Z",
+    "2023-11-14T21:00",
+    "2020-01-01",
+    "2020-W53-7",
+    "2020-366",
+    "2023-1-1",
+    "2023-11-01 01:00:00 +03:00",
+    "2023-11-14 23:00:00 +01:00",
+    "2023-318T16:30:00 -0530",
+    "2023-11-15T03:58:19 +05:45",
+    "2023-11-14T22:13:20Z",
+];
+
+/// Dates after the time of the CIBs. An offset counts only after a space.
+const LATER: &[&str] = &[
+    "2023-11-15",
+    "2023-319",
+    "2023-11-14T24:00:00",
+    "2023-11-14 23:00:00Z",
+    "2023-11-14T23:00:00+02:00",
+    "2023-11-14 22:00:00 -00:30",
+    "2030-12-31",
+    "2024-W01-1",
+    "2024-02-29",
+    "2023-11-14 22:14:00",
+    "2023-11-14 22:14",
+    "20231114 221321",
+];
+
 /// Where a rule stands: what may be in it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Place {
@@ -91,9 +128,7 @@ impl World {
     /// The time of all CIBs is 2023-11-14 22:13:20 UTC, a Tuesday in week 46.
     fn date(&mut self) -> Tree {
         let tree = Tree::new("date_expression").with("id", self.id("date"));
-        let earlier = ["2023-11-14", "2023-11-14 21:00:00", "2020-01-01", "2023-11-14 23:00:00 +01:00"];
-        let later = ["2023-11-15", "2023-11-14 23:00:00Z", "2030-12-31", "2023-11-14 22:14:00"];
-        let (early, late) = (self.dice.pick(&earlier), self.dice.pick(&later));
+        let (early, late) = (self.dice.pick(EARLIER), self.dice.pick(LATER));
         match self.dice.below(7) {
             0 => tree.with("operation", "lt").with("end", self.dice.pick(&[early, late])),
             1 => tree.with("operation", "gt").with("start", self.dice.pick(&[early, late])),
@@ -111,21 +146,29 @@ impl World {
                     ("months", "1"),
                     ("years", "1"),
                     ("seconds", "10"),
+                    ("seconds", "80001"),
+                    ("hours", "023"),
+                    ("days", "400"),
+                    ("months", "35"),
+                    ("years", "4"),
                 ]);
                 let duration = Tree::new("duration").with("id", self.id("dur")).with(unit, value);
                 tree.with("operation", "in_range").with("start", early).holding(duration)
             }
             _ => {
                 let units: [(&str, &[&str]); 9] = [
-                    ("hours", &["9-16", "22", "20-", "-5"]),
-                    ("weekdays", &["1-5", "2", "6-7"]),
-                    ("years", &["2023", "2024-2030", "2020-"]),
-                    ("months", &["11", "1-6"]),
-                    ("monthdays", &["14", "1-10", "31"]),
-                    ("minutes", &["0-13", "13", "14-59"]),
-                    ("weeks", &["46", "1-20"]),
-                    ("yeardays", &["318", "1-100"]),
-                    ("weekyears", &["2023", "2024"]),
+                    (
+                        "hours",
+                        &["9-16", "22", "20-", "-5", "022", "22-22", "-22", "23-", "22-6", "22,23", "-"],
+                    ),
+                    ("weekdays", &["1-5", "2", "6-7", "-2", "3-"]),
+                    ("years", &["2023", "2024-2030", "2020-", "-2022"]),
+                    ("months", &["11", "1-6", "11-", "01-11"]),
+                    ("monthdays", &["14", "1-10", "31", "14-", "-13"]),
+                    ("minutes", &["0-13", "13", "14-59", "-13", "08-09"]),
+                    ("weeks", &["46", "1-20", "46-53", "47-"]),
+                    ("yeardays", &["318", "1-100", "318-366", "-317"]),
+                    ("weekyears", &["2023", "2024", "-2023"]),
                 ];
                 let mut spec = Tree::new("date_spec").with("id", self.id("spec"));
                 for _ in 0..self.dice.weighted(&[(1, 6), (2, 4)]) {
