@@ -171,7 +171,8 @@ pub(super) fn load(shell: &mut Shell, words: &[String]) -> Outcome {
         "push" => Mode::Push,
         other => return shell.fail(&format!("`load` knows `replace`, `update` and `push`, not `{other}`")),
     };
-    let bytes = match output::input(file) {
+    let read = if xml { output::input(file) } else { script::input(file) };
+    let bytes = match read {
         Ok(bytes) => bytes,
         Err(error) => return shell.fail(&format!("{file}: {}", output::reason(&error))),
     };

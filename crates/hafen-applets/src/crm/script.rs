@@ -1,6 +1,10 @@
 //! Lines from a file or a terminal.
 
+use std::fs::File;
+use std::io::{self, Read};
 use std::process::ExitCode;
+
+use hafen_crm::TEXT_BYTES_MAXIMUM;
 
 use super::shell::{Flow, Outcome, Shell};
 use crate::output;
@@ -9,7 +13,7 @@ use crate::output;
 /// all of these are named.
 pub(super) fn run_file(shell: &mut Shell, file: &str) -> Outcome {
     shell.name = if file == output::STANDARD_INPUT { "standard input".to_owned() } else { file.to_owned() };
-    let bytes = output::input(file).map_err(|error| {
+    let bytes = input(file).map_err(|error| {
         eprintln!("crm: {}: {}", shell.name, output::reason(&error));
         ExitCode::from(super::NO_INPUT)
     })?;
@@ -27,6 +31,20 @@ pub(super) fn run_file(shell: &mut Shell, file: &str) -> Outcome {
         eprintln!("crm: {}: not applied: {}", shell.name, left.join(", "));
     }
     outcome
+}
+
+/// Reads crm text from a file, or from standard input for `-`.
+pub(super) fn input(file: &str) -> io::Result<Vec<u8>> {
+    if file == output::STANDARD_INPUT {
+        read_limited(io::stdin().lock())
+    } else {
+        read_limited(File::open(file)?)
+    }
+}
+
+fn read_limited(source: impl Read) -> io::Result<Vec<u8>> {
+    let bytes = hafen_operations::read_within(source, TEXT_BYTES_MAXIMUM)?;
+    hafen_cib::text::plain_within(bytes, TEXT_BYTES_MAXIMUM).map_err(io::Error::other)
 }
 
 /// Answers with the status of what failed; `lost` becomes what else than single lines is not applied.
@@ -88,7 +106,7 @@ pub(super) fn lines(text: &str) -> Vec<(usize, String)> {
 pub(super) fn typed(prompt: &str) -> Option<String> {
     out!("{prompt}");
     let mut line = String::new();
-    let read = std::io::stdin().read_line(&mut line).ok().filter(|bytes| *bytes > 0);
+    let read = io::stdin().read_line(&mut line).ok().filter(|bytes| *bytes > 0);
     read.map(|_| line.trim_end_matches(['\n', '\r']).to_owned())
 }
 
@@ -109,4 +127,15 @@ pub(super) fn text(name: &str, mut bytes: Vec<u8>) -> Result<String, ExitCode> {
         ExitCode::FAILURE
     })?;
     Ok(hafen_crm::plain_text(&text).into_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_endless_script_is_refused_at_the_limit_of_crm_text() {
+        let error = read_limited(io::repeat(b'#')).expect_err("too large");
+        assert_eq!(error.to_string(), "the file is larger than 64 MiB");
+    }
 }

@@ -314,7 +314,7 @@ fn input_that_is_empty_or_too_large_is_refused_with_its_cause() {
     for (line, cause) in [
         (": >cib.xml; CIB_file=cib.xml $H cibadmin -Q".to_owned(), "the file is empty"),
         ("CIB_file=/dev/zero $H cibadmin -Q".to_owned(), "larger than 256 MiB"),
-        (format!("{load} /dev/zero"), "larger than 256 MiB"),
+        (format!("{load} /dev/zero"), "larger than 64 MiB"),
         (format!("yes a | head -c 1M >text; {load} text"), "more than 200000 statements"),
         (format!("yes a | head -c 60M | tr '\\n' ' ' >text; {load} text"), "2000000 words"),
         (format!("yes '#' | head -c 4M >text; {load} text"), "2000000 words"),
