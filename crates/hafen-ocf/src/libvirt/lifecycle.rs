@@ -146,14 +146,28 @@ fn shut_down(guest: &Guest, sight: &mut Sight, patience: Deadline) -> bool {
     false
 }
 
+/// Whether a Xen VM that libvirtd has reported as off gets a new domain. libvirtd reports that one only when it is built, which takes long for a large VM.
+/// Until then, Xen lists it as paused.
+fn is_rebooting(guest: &Guest) -> bool {
+    let wait = guest.deadline.at_most(XEN_REBOOT_WAIT);
+    let outcome = wait.poll(|| match guest.ask(guest.soon()).map(|again| again.state) {
+        Ok(State::Off) => {
+            matches!(xen::look(&guest.identity, guest.soon()), Ok(State::Paused)).then_some(true)
+        }
+        Ok(State::Broken(_)) | Err(_) => Some(false),
+        Ok(_) => Some(true),
+    });
+    outcome.unwrap_or(false)
+}
+
 pub(super) fn monitor(guest: &Guest, is_probe: bool) -> Result<OcfCode, AgentError> {
     let degraded = |reason: String| AgentError::new(OcfCode::Degraded, reason);
     // What ran here counts as running until the opposite is known.
     let mut sight =
         guest.look().map_err(|error| if guest.is_noted { degraded(error.reason) } else { error })?;
-    if sight.state == State::Off && guest.is_noted && guest.parameters.driver == Driver::Xen {
-        let is_back = || guest.ask(guest.soon()).ok().filter(|again| again.state != State::Off);
-        sight = guest.deadline.at_most(XEN_REBOOT_WAIT).poll(is_back).unwrap_or(sight);
+    let is_in_doubt = sight.state == State::Off || sight.libvirt.is_err();
+    if is_in_doubt && guest.is_noted && guest.parameters.driver == Driver::Xen && is_rebooting(guest) {
+        return Ok(OcfCode::Success);
     }
     let presence = sight.presence();
     if let Ok((client, domain)) = sight.domain() {
