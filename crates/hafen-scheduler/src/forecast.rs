@@ -186,6 +186,14 @@ impl Cluster<'_> {
     }
 
     fn resources_named(&self, name: &str) -> Vec<ResourceId> {
+        let is_single = |id: &ResourceId| {
+            self.rsc(*id).variant == Variant::Primitive
+                && !self.rsc(*id).orphan
+                && self.clone_of(*id).is_none()
+        };
+        if let Some(single) = self.by_id.get(name).copied().filter(is_single) {
+            return vec![single];
+        }
         self.resource_ids()
             .filter(|resource| self.rsc(*resource).variant == Variant::Primitive)
             .filter(|resource| self.shared_name(*resource) == name)

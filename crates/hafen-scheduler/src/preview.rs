@@ -1,5 +1,6 @@
 //! What a change of the configuration would make the cluster do, in words, before it is made.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use hafen_cib::Cib;
@@ -188,18 +189,18 @@ impl Cluster<'_> {
     /// What runs nowhere here, and does in another plan, or is not known there.
     fn idle_unlike(&self, present: &Cluster<'_>) -> Vec<Idle> {
         let (planned, running, before) = (self.places_planned(), self.places_now(), present.places_planned());
-        let mut idle = Vec::new();
+        let old: BTreeSet<String> = present.resource_ids().map(|known| present.shared_name(known)).collect();
+        let (mut idle, mut listed) = (Vec::new(), BTreeSet::new());
         for resource in self.resource_ids() {
             let name = self.shared_name(resource);
-            let is_new = !present.resource_ids().any(|known| present.shared_name(known) == name);
+            let is_new = !old.contains(&name);
             let known = self.rsc(resource);
-            let is_told = idle.iter().any(|idle: &Idle| idle.resource == name);
             let is_to_run = known.variant == Variant::Primitive
                 && !known.orphan
                 // The connection to a guest node follows its machine.
                 && known.guest_of.is_none()
                 && self.target_role(resource) != Some(Role::Stopped);
-            if !is_to_run || planned.contains_key(&name) || is_told {
+            if !is_to_run || planned.contains_key(&name) || !listed.insert(name.clone()) {
                 continue;
             }
             if !is_new && !before.contains_key(&name) {

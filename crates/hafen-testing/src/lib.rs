@@ -108,6 +108,25 @@ pub fn test_process(module: &str, test: &str) -> Command {
     command()
 }
 
+/// Runs a command under Valgrind, and returns its instructions in millions. Unlike its time, that is the same on a busy machine.
+///
+/// # Panics
+/// The command fails.
+pub fn instructions(work: &Command) -> f64 {
+    let output = Command::new("valgrind")
+        .args(["--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/null"])
+        .arg(work.get_program())
+        .args(work.get_args())
+        .envs(work.get_envs().filter_map(|(name, value)| Some((name, value?))))
+        .output()
+        .expect("valgrind runs");
+    let log = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{log}{}", String::from_utf8_lossy(&output.stdout));
+    let line = log.lines().find(|line| line.contains("I   refs:")).unwrap_or_else(|| panic!("{log}"));
+    let digits: String = line.rsplit(':').next().unwrap_or("").chars().filter(char::is_ascii_digit).collect();
+    digits.parse::<f64>().expect("a number") / 1e6
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

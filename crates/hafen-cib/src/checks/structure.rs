@@ -1,6 +1,6 @@
 //! Ids and the shape of resources and constraints.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Checker, named};
 use crate::views::{Resource, ResourceKind};
@@ -135,15 +135,14 @@ fn primitive(checker: &mut Checker<'_>, element: Element<'_>) {
             );
         }
     }
-    let mut seen: Vec<(&str, u64)> = Vec::new();
+    let mut seen = BTreeSet::new();
     for operation in element.children_named("operations").flat_map(|block| block.children_named("op")) {
         let name = operation.attribute("name").unwrap_or("");
         let Some(interval) = crate::values::parse_duration_ms(operation.attribute("interval").unwrap_or("0"))
         else {
             continue;
         };
-        let key = (name, interval);
-        if seen.contains(&key) {
+        if !seen.insert((name, interval)) {
             let mend = "keep one, or give them different intervals".to_string();
             checker.error(
                 operation,
@@ -151,7 +150,6 @@ fn primitive(checker: &mut Checker<'_>, element: Element<'_>) {
                 mend,
             );
         }
-        seen.push(key);
     }
 }
 

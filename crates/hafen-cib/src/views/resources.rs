@@ -1,5 +1,7 @@
 //! Resources and their operations.
 
+use std::collections::BTreeSet;
+
 use super::pairs::{NO_RULES, Pairs, RuleHolds, follow};
 use crate::cib::Cib;
 use crate::options::{DEFAULT_MARK, OPERATION_OPTIONS, RESOURCE_OPTIONS, find};
@@ -160,13 +162,12 @@ impl<'a> Resource<'a> {
     /// The configured operations; those of the template where the resource has none of the same
     /// name and interval.
     pub fn operations(self) -> Vec<Operation<'a>> {
-        let mut operations: Vec<Operation<'a>> = Vec::new();
+        let (mut operations, mut seen) = (Vec::new(), BTreeSet::new());
         for owner in [Some(self.element), self.template()].into_iter().flatten() {
             let blocks = owner.children_named("operations").filter_map(follow);
             for element in blocks.flat_map(|block| block.children_named("op")).filter_map(follow) {
                 let operation = Operation { cib: self.cib, element };
-                let key = (operation.name(), operation.interval_ms());
-                if operations.iter().all(|known| (known.name(), known.interval_ms()) != key) {
+                if seen.insert((operation.name(), operation.interval_ms())) {
                     operations.push(operation);
                 }
             }

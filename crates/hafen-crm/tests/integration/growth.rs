@@ -1,7 +1,6 @@
 //! What twice the objects cost, in instructions that Valgrind counts: unlike time, that is the same on a busy machine.
 
 use std::fmt::Write as _;
-use std::process::Command;
 use std::time::Instant;
 
 use crate::common::{EMPTY, make, shown};
@@ -72,19 +71,9 @@ fn work_of_machines() {
 
 /// Millions of instructions.
 fn count(machines: usize) -> f64 {
-    let work = hafen_testing::test_process(module_path!(), "work_of_machines");
-    let output = Command::new("valgrind")
-        .args(["--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/null"])
-        .arg(work.get_program())
-        .args(work.get_args())
-        .env(MACHINES, machines.to_string())
-        .output()
-        .expect("valgrind runs");
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{said}{}", String::from_utf8_lossy(&output.stdout));
-    let line = said.lines().find(|line| line.contains("I   refs:")).unwrap_or_else(|| panic!("{said}"));
-    let digits: String = line.rsplit(':').next().unwrap_or("").chars().filter(char::is_ascii_digit).collect();
-    digits.parse::<f64>().expect("a number") / 1e6
+    hafen_testing::instructions(
+        hafen_testing::test_process(module_path!(), "work_of_machines").env(MACHINES, machines.to_string()),
+    )
 }
 
 #[test]

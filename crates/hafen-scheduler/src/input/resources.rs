@@ -305,12 +305,13 @@ impl<'a> Cluster<'a> {
                 });
             }
         }
-        let keys: Vec<(String, u64)> =
-            resource.ops.iter().map(|op| (op.name.clone(), op.interval_ms)).collect();
-        for op in &mut resource.ops {
-            let same =
-                keys.iter().filter(|(name, interval_ms)| *name == op.name && *interval_ms == op.interval_ms);
-            op.ambiguous = same.count() > 1;
+        let mut keys: Vec<(u64, &str, usize)> =
+            resource.ops.iter().zip(0..).map(|(op, at)| (op.interval_ms, op.name.as_str(), at)).collect();
+        keys.sort_unstable();
+        let alike =
+            keys.chunk_by(|one, other| (one.0, one.1) == (other.0, other.1)).filter(|same| same.len() > 1);
+        for at in alike.flatten().map(|key| key.2).collect::<Vec<_>>() {
+            resource.ops[at].ambiguous = true;
         }
     }
 

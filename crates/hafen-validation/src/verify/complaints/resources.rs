@@ -1,5 +1,7 @@
 //! What is complained of in resources, for each instance that the scheduler makes of them.
 
+use std::collections::BTreeMap;
+
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
@@ -38,12 +40,19 @@ pub(super) struct Instance<'a> {
 /// All instances, in the order of the configuration; what is around others is before them.
 pub(super) fn instances<'a>(cib: &'a Cib, all: &[Whereabouts]) -> Vec<Instance<'a>> {
     let mut found = Vec::new();
+    let tops: BTreeMap<&str, usize> = all
+        .iter()
+        .enumerate()
+        .rev()
+        .filter(|(_, one)| one.parent.is_none())
+        .map(|(at, one)| (one.id.as_str(), at))
+        .collect();
     for top in cib.top_resources() {
         if top.element().name() == "bundle" {
             bundle(top, &mut found);
             continue;
         }
-        let Some(from) = all.iter().position(|at| at.parent.is_none() && at.id == top.id()) else {
+        let Some(&from) = tops.get(top.id()) else {
             // The scheduler leaves it alone: a connection to a remote node.
             found.push(part(top.id().to_owned(), top, top.element().name() == "primitive", 0));
             continue;
