@@ -1179,7 +1179,7 @@ export interface components {
             since_ms?: number | null;
             /** Format: int64 */
             start_took_ms?: number | null;
-            /** @description `running`, `stopped`, `starting`, `stopping`, `migrating`, `restarting`, `failed`, `blocked`, `unknown`. */
+            /** @description `running`, `paused`, `stopped`, `starting`, `stopping`, `migrating`, `restarting`, `failed`, `blocked`, `unknown`. */
             state: string;
             /**
              * Format: int64

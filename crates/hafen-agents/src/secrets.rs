@@ -1,34 +1,20 @@
-//! Parameters that not everybody may see: which they are, how their values stay out of what is told and kept, and those that
+//! Parameters that not everybody may see: how their values stay out of what is told and kept, and those that
 //! lie in files of the host (`cibsecret`) instead of in the CIB.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use hafen_cib::secrets::{IN_FILE, MASK, is_secret};
 use md5::{Digest, Md5};
 
 use crate::outcome::{OcfExitCode, OpStatus, Outcome};
 use crate::run::NotStarted;
 
-/// What stands for a secret where it is told.
-pub const MASK: &str = "******";
-/// The value of a parameter whose own value is in a file of the host.
-const ELSEWHERE: &str = "lrm://";
-/// Where those files are: a folder for each resource, a file for each parameter, and its MD5 beside it (`.sign`).
+/// The files of `cibsecret`: a folder for each resource, a file for each parameter, and its MD5 beside it (`.sign`).
 pub const SECRETS_FOLDER: &str = "/var/lib/pacemaker/lrm/secrets";
 /// Shorter values are not looked for in texts: they would be found everywhere.
 const LENGTH_MINIMUM: usize = 3;
-
-/// Whether a parameter of that name holds a secret: Pacemaker's `passw.*`, and what agents call theirs else.
-#[must_use]
-pub fn is_secret(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    let parts = ["passw", "passphrase", "secret", "private_key", "privatekey"];
-    let wholes = ["pass", "pwd", "community", "token", "auth_token", "api_key", "apikey", "userpass", "pin"];
-    parts.iter().any(|part| name.contains(part))
-        || wholes.contains(&name.as_str())
-        || ["_pass", "_pwd", "_token"].iter().any(|end| name.ends_with(end))
-}
 
 /// The values that are to stay out of what is told.
 #[derive(Clone, Debug, Default)]
@@ -45,7 +31,7 @@ impl Secrets {
         let mut values: Vec<String> = named
             .flat_map(|(_, value)| std::iter::once(value.as_str()).chain(value.lines()))
             .map(str::trim)
-            .filter(|value| value.len() >= LENGTH_MINIMUM && !value.starts_with(ELSEWHERE))
+            .filter(|value| value.len() >= LENGTH_MINIMUM && !value.starts_with(IN_FILE))
             .map(str::to_owned)
             .collect();
         values.sort_by_key(|value| std::cmp::Reverse(value.len()));
@@ -79,7 +65,7 @@ pub fn reveal(
 ) -> Result<BTreeMap<String, String>, String> {
     let mut hidden = BTreeMap::new();
     let mut failed = None;
-    for (name, value) in parameters.iter_mut().filter(|(_, value)| value.as_str() == ELSEWHERE) {
+    for (name, value) in parameters.iter_mut().filter(|(_, value)| value.as_str() == IN_FILE) {
         match secret(folder, resource, name) {
             Ok(found) => drop(hidden.insert(name.clone(), std::mem::replace(value, found))),
             Err(error) => failed = failed.or(Some(error)),
@@ -133,24 +119,6 @@ mod tests {
 
     fn parameters(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
         pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
-    }
-
-    #[test]
-    fn secrets_are_known_by_their_names() {
-        for name in [
-            "passwd",
-            "password",
-            "Passwd_script",
-            "login_passwd",
-            "community",
-            "replication_pass",
-            "secretkey",
-        ] {
-            assert!(is_secret(name), "{name}");
-        }
-        for name in ["ip", "passive", "bypass", "pinger", "compass_points", "user"] {
-            assert!(!is_secret(name), "{name}");
-        }
     }
 
     #[test]

@@ -9,11 +9,16 @@
 //! be one to make `enable-acl` out of it.
 
 mod changes;
+mod operators;
+pub mod roles;
 mod system;
 mod view;
 
+use std::collections::BTreeSet;
+
+use self::operators::Operator;
 use crate::Cib;
-use crate::xml::{Document, Element};
+use crate::xml::{Document, Element, NodeId};
 use crate::xpath::XPath;
 
 pub use changes::{DEFINITION, Denied, allowed};
@@ -77,6 +82,7 @@ pub struct Permissions {
     marks: Vec<(Kind, Target)>,
     /// One that denies cannot be understood.
     blind: bool,
+    operator: Operator,
 }
 
 impl Permissions {
@@ -98,8 +104,10 @@ impl Permissions {
             let roles = holder.children_named("role").filter_map(Element::id).filter(|_| is_meant);
             for role in roles {
                 let found = acls.children_named("acl_role").filter(|found| found.id() == Some(role));
-                let granted = found.flat_map(|role| role.children_named("acl_permission"));
-                granted.for_each(|permission| permissions.add(permission));
+                for role in found {
+                    role.children_named("acl_permission").for_each(|permission| permissions.add(permission));
+                    permissions.operator.add(role);
+                }
             }
         }
         permissions
@@ -139,7 +147,15 @@ impl Permissions {
                 None => blind |= *kind == Kind::Deny,
             }
         }
-        let mut rights = Rights { of: vec![Right::default(); slots] };
+        let operated = self.operator.resources(document);
+        for element in self.operator.writable(document, &operated) {
+            marks_of(&mut marks, element, Kind::Write);
+        }
+        let mut rights = Rights {
+            of: vec![Right::default(); slots],
+            operated: operated.values().map(|resource| resource.node()).collect(),
+            is_operator: self.operator.has_all() && !blind,
+        };
         if blind {
             return rights;
         }
@@ -216,6 +232,9 @@ struct Right {
 pub struct Rights {
     /// By the elements' slots.
     of: Vec<Right>,
+    /// The resources that an operator's role covers.
+    operated: BTreeSet<NodeId>,
+    is_operator: bool,
 }
 
 impl Rights {
@@ -224,6 +243,25 @@ impl Rights {
     pub fn writes_resources(&self, cib: &Cib) -> bool {
         let writes = |element| self.access(element) == Access::Writable;
         cib.resources().is_some_and(|all| writes(all) && all.descendants().all(writes))
+    }
+
+    /// Whether an operator's role covers a resource. A `deny` takes precedence.
+    #[must_use]
+    pub fn operates(&self, resource: Element<'_>) -> bool {
+        self.operated.contains(&resource.node()) && self.right(resource).read
+    }
+
+    /// Whether the user is an operator of the whole cluster.
+    #[must_use]
+    pub fn is_operator(&self) -> bool {
+        self.is_operator
+    }
+
+    /// Whether the user may see a secret. A user who can change a parameter beside it could have the agent send it anywhere.
+    #[must_use]
+    pub fn reads_secret(&self, pair: Element<'_>) -> bool {
+        let parameters = pair.parent().filter(|set| set.name() == "instance_attributes");
+        parameters.into_iter().flat_map(Element::children).chain([pair]).any(|one| self.right(one).write)
     }
 
     fn right(&self, element: Element<'_>) -> Right {

@@ -21,6 +21,17 @@ pub struct PairSet {
     pub set: Option<String>,
 }
 
+/// This id, or with a number behind it when it is taken.
+pub fn free_id(document: &crate::Document, wanted: &str) -> String {
+    let mut id = wanted.to_owned();
+    let mut number = 1_u32;
+    while document.by_id(&id).is_some() {
+        id = format!("{wanted}-{number}");
+        number += 1;
+    }
+    id
+}
+
 impl Cib {
     /// Set a name-value pair in the sets of pairs `kind` below an element: where it stands already, else in the set `set_id` or
     /// another one that always holds.

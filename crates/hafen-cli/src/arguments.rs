@@ -8,6 +8,7 @@ mod net;
 mod safety;
 mod setup;
 mod site;
+mod user;
 mod vm;
 
 use std::ffi::OsString;
@@ -28,6 +29,7 @@ pub(crate) use setup::{
     FilesCommand, InitArguments, JoinArguments, LinkCommand, PkiCommand, SwitchOverCommand, TuneArguments,
 };
 pub(crate) use site::{SiteChange, SiteCommand, StorageCommand};
+pub(crate) use user::{RoleName, UserCommand, UserGrant};
 pub(crate) use vm::{NewDisks, Previewed, VmCommand, VmCreate, VmSetup};
 
 /// Keeps virtual machines running when the hosts under them fail.
@@ -93,6 +95,9 @@ pub(crate) enum Command {
         /// Names of the hosts
         #[arg(value_name = "HOST", required = true)]
         targets: Vec<String>,
+        /// Do not renew the keys that the hosts knew. `hafen pki renew` does that later
+        #[arg(long)]
+        keep_keys: bool,
     },
     /// Manage the networks between the hosts
     Link {
@@ -219,6 +224,9 @@ pub(crate) enum Command {
     /// Get notified of failures by mail, webhook or command
     #[command(subcommand)]
     Alert(AlertCommand),
+    /// Give users roles: viewer, operator or administrator
+    #[command(subcommand)]
+    User(UserCommand),
     /// Fencing: its record, doing it, vouching for a host, trying the devices out, adding one
     #[command(subcommand)]
     Fence(FenceCommand),

@@ -80,7 +80,7 @@ pub(crate) fn report(outcome: anyhow::Result<ExitCode>) -> ExitCode {
         Ok(code) => code,
         Err(error) if is_broken_pipe(&error) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("hafen: {}", error_text(&error));
+            eprintln!("hafen: {}", hafen_cib::text::printable(&error_text(&error)));
             ExitCode::from(status_of(&error))
         }
     }

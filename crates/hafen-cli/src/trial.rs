@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::arguments::{
     AlertCommand, Command, ConfigCommand, FenceCommand, SiteCommand, StorageCommand, SwitchOverCommand,
-    VmCommand,
+    UserCommand, VmCommand,
 };
 use crate::exit::WrongInput;
 
@@ -39,6 +39,7 @@ fn changes_cluster(command: &Command) -> bool {
         }
         Command::Fence(command) => !matches!(command, FenceCommand::History { .. }),
         Command::Alert(command) => !matches!(command, AlertCommand::List { .. }),
+        Command::User(command) => !matches!(command, UserCommand::List { .. }),
         Command::Storage(command) => !matches!(command, StorageCommand::List { .. }),
         Command::Site(command) => matches!(command, SiteCommand::Apply { .. }),
         Command::Alarm(arguments) => arguments.command.is_some(),

@@ -17,60 +17,85 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
-use axum::routing::{get, post};
+use axum::middleware::{from_extractor_with_state, map_response};
+use axum::routing::{MethodRouter, get, post};
 
+use crate::access::User;
 use crate::server::Console;
 
 /// The only body that is kept in memory for a client without a session.
 const LOG_IN_BYTES_MAXIMUM: usize = 8 << 10;
 
-/// All paths of the API.
-pub(crate) fn router() -> Router<Arc<Console>> {
-    Router::new()
-        .route("/api/v1/about", get(session::about))
-        .route("/api/v1/log-in", post(session::log_in).layer(DefaultBodyLimit::max(LOG_IN_BYTES_MAXIMUM)))
-        .route("/api/v1/log-out", post(session::log_out))
-        .route("/api/v1/session", get(session::session))
-        .route("/api/v1/cluster", get(cluster::picture))
-        .route("/api/v1/cluster/live", get(cluster::live))
-        .route("/api/v1/places", post(places::together))
-        .route("/api/v1/resources/{id}", get(places::explained))
-        .route("/api/v1/resources/{id}/hosts", get(places::hosts))
-        .route("/api/v1/resources/{id}/hosts/{host}", get(places::host))
-        .route("/api/v1/resources/{id}/acknowledge", post(hosts::acknowledge_alarms))
-        .route("/api/v1/resources/{id}/console/{kind}", get(screens::console))
-        .route("/api/v1/hosts/{host}", get(hosts::evidence))
-        .route("/api/v1/hosts/{host}/ask-devices", post(hosts::ask_devices))
-        .route("/api/v1/hosts/{host}/confirm-off", post(hosts::confirm_off))
-        .route("/api/v1/hosts/{host}/fence", post(hosts::fence))
-        .route("/api/v1/hosts/{host}/forget-fencings", post(hosts::forget_fencings))
-        .route("/api/v1/proposals/consider", post(proposals::consider))
-        .route("/api/v1/proposals/next-failure", post(proposals::next_failure))
-        .route("/api/v1/proposals/apply", post(proposals::apply))
-        .route("/api/v1/history", get(history::history))
-        .route("/api/v1/history/{version}", get(history::difference))
-        .route("/api/v1/events", get(stories::events))
-        .route("/api/v1/hosts/{host}/plans/{number}", get(stories::plan))
-        .route("/api/v1/configuration", post(configuration::configuration))
-        .route("/api/v1/configuration/complete", post(configuration::complete))
-        .route("/api/v1/agents", get(configuration::vocabulary))
-        .route("/api/v1/agents/{name}", get(configuration::agent))
-        .route("/api/v1/supplies", get(guests::supplies))
-        .route("/api/v1/resources/{id}/definition", get(guests::definition))
-        .route("/api/v1/resources/{id}/disks/{disk}", get(guests::disk))
-        .route("/api/v1/guests/consider", post(guests::consider))
-        .route("/api/v1/guests/apply", post(guests::apply))
-        .route("/api/v1/jobs/{number}", get(guests::job))
-        .route("/api/v1/site", get(site::site))
-        .route("/api/v1/site/file", get(site::file))
-        .route("/api/v1/site/plan", post(site::plan))
-        .route("/api/v1/site/apply", get(site::progress).post(site::apply))
-        .route("/api/v1/checks/findings", get(checks::findings))
-        .route("/api/v1/checks/capacity", get(checks::capacity))
-        .route("/api/v1/checks/recovery", get(checks::recoveries))
-        .route("/api/v1/checks/devices", post(checks::devices))
-        .route("/api/v1/checks/fixes/consider", post(checks::consider_fix))
-        .route("/api/v1/checks/fixes/apply", post(checks::apply_fix))
-        .route("/api/v1/openapi.json", get(cluster::openapi))
-        .layer(axum::middleware::map_response(crate::answers::as_json))
+/// The role that a route needs. A viewer gets the capacity and the site file too, if no host has to be inspected for them.
+/// The server checks the session. The daemon checks the rest, since each handler asks it with the user's rights.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Right {
+    Public,
+    /// A log-in. The answer has only what the user may read.
+    Session,
+    Viewer,
+    /// The operator's role for the resource. Other changes need more.
+    Operator,
+    Administrator,
+}
+
+/// All routes of the API with their rights.
+pub(crate) fn routes() -> Vec<(&'static str, Right, MethodRouter<Arc<Console>>)> {
+    use Right::{Administrator, Operator, Public, Session, Viewer};
+    vec![
+        ("/api/v1/about", Public, get(session::about)),
+        ("/api/v1/log-in", Public, post(session::log_in).layer(DefaultBodyLimit::max(LOG_IN_BYTES_MAXIMUM))),
+        ("/api/v1/log-out", Public, post(session::log_out)),
+        ("/api/v1/session", Session, get(session::session)),
+        ("/api/v1/cluster", Session, get(cluster::picture)),
+        ("/api/v1/cluster/live", Session, get(cluster::live)),
+        ("/api/v1/places", Viewer, post(places::together)),
+        ("/api/v1/resources/{id}", Viewer, get(places::explained)),
+        ("/api/v1/resources/{id}/hosts", Viewer, get(places::hosts)),
+        ("/api/v1/resources/{id}/hosts/{host}", Viewer, get(places::host)),
+        ("/api/v1/resources/{id}/acknowledge", Administrator, post(hosts::acknowledge_alarms)),
+        ("/api/v1/resources/{id}/console/{kind}", Operator, get(screens::console)),
+        ("/api/v1/hosts/{host}", Session, get(hosts::evidence)),
+        ("/api/v1/hosts/{host}/ask-devices", Viewer, post(hosts::ask_devices)),
+        ("/api/v1/hosts/{host}/confirm-off", Administrator, post(hosts::confirm_off)),
+        ("/api/v1/hosts/{host}/fence", Administrator, post(hosts::fence)),
+        ("/api/v1/hosts/{host}/forget-fencings", Administrator, post(hosts::forget_fencings)),
+        ("/api/v1/proposals/consider", Viewer, post(proposals::consider)),
+        ("/api/v1/proposals/next-failure", Viewer, post(proposals::next_failure)),
+        ("/api/v1/proposals/apply", Operator, post(proposals::apply)),
+        ("/api/v1/history", Viewer, get(history::history)),
+        ("/api/v1/history/{version}", Viewer, get(history::difference)),
+        ("/api/v1/events", Viewer, get(stories::events)),
+        ("/api/v1/hosts/{host}/plans/{number}", Viewer, get(stories::plan)),
+        ("/api/v1/configuration", Viewer, post(configuration::configuration)),
+        ("/api/v1/configuration/complete", Viewer, post(configuration::complete)),
+        ("/api/v1/agents", Session, get(configuration::vocabulary)),
+        ("/api/v1/agents/{name}", Session, get(configuration::agent)),
+        ("/api/v1/supplies", Viewer, get(guests::supplies)),
+        ("/api/v1/resources/{id}/definition", Viewer, get(guests::definition)),
+        ("/api/v1/resources/{id}/disks/{disk}", Administrator, get(guests::disk)),
+        ("/api/v1/guests/consider", Administrator, post(guests::consider)),
+        ("/api/v1/guests/apply", Administrator, post(guests::apply)),
+        ("/api/v1/jobs/{number}", Session, get(guests::job)),
+        ("/api/v1/site", Administrator, get(site::site)),
+        ("/api/v1/site/file", Administrator, get(site::file)),
+        ("/api/v1/site/plan", Administrator, post(site::plan)),
+        ("/api/v1/site/apply", Administrator, get(site::progress).post(site::apply)),
+        ("/api/v1/checks/findings", Administrator, get(checks::findings)),
+        ("/api/v1/checks/capacity", Administrator, get(checks::capacity)),
+        ("/api/v1/checks/recovery", Viewer, get(checks::recoveries)),
+        ("/api/v1/checks/devices", Viewer, post(checks::devices)),
+        ("/api/v1/checks/fixes/consider", Administrator, post(checks::consider_fix)),
+        ("/api/v1/checks/fixes/apply", Administrator, post(checks::apply_fix)),
+        ("/api/v1/openapi.json", Public, get(cluster::openapi)),
+    ]
+}
+
+pub(crate) fn router(console: &Arc<Console>) -> Router<Arc<Console>> {
+    let session = || from_extractor_with_state::<User, _>(Arc::clone(console));
+    let router = routes().into_iter().fold(Router::new(), |router, (path, right, handler)| {
+        router.route(path, if right == Right::Public { handler } else { handler.route_layer(session()) })
+    });
+    router.layer(map_response(crate::answers::as_json))
 }

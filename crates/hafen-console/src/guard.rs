@@ -7,17 +7,20 @@ use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, mpsc};
 use std::time::{Duration, Instant};
 
+use hafen_setup::accounts;
+use hafen_sys::tickets::{self, SERVER_USER};
 use hafen_sys::{PamError, authenticate};
 use serde::{Deserialize, Serialize};
 
+use crate::logins::Logins;
 use crate::{ConsoleError, PORT, Settings, locked};
 
 /// Who may log in.
-pub(crate) const GROUP: &str = "haclient";
-/// The user whose rights the server has: the daemon lets it ask with the rights of others.
+pub(crate) const GROUP: &str = accounts::GROUP;
+/// The cluster's own user. The server falls back on it where its own account is missing.
 const USER: &str = "hacluster";
 /// The name of no account.
 const NO_USER: &str = "hafen-no-such-user";
@@ -28,8 +31,8 @@ const LINE_BYTES_MAXIMUM: u64 = 1 << 20;
 /// A module of PAM that asks a server which does not answer is given up then.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
 const CHECK_LOOK_INTERVAL: Duration = Duration::from_millis(20);
-/// How often an empty group is checked for its first user.
-const GROUP_LOOK_INTERVAL: Duration = Duration::from_secs(5);
+/// How often tickets expire, and an empty group is checked for its first user.
+const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 
 /// What the server is given when it starts.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -119,8 +122,7 @@ pub fn guard(settings: &Settings, arguments: &[&str], check: &[&str]) -> Result<
 
 /// Whether any user may log in.
 fn has_administrator() -> bool {
-    let group = said("getent", &["group", GROUP]);
-    !members(&group).is_empty() || is_primary(&group, &said("getent", &["passwd"]))
+    !accounts::members().is_empty()
 }
 
 /// Runs one server process until it ends, or until `until` returns true.
@@ -135,29 +137,43 @@ fn serve(
     let (own, theirs) = UnixStream::pair().map_err(system("cannot make a socket"))?;
     let mut command = Command::new(&program);
     command.args(arguments).stdin(OwnedFd::from(theirs));
-    match ids(&said("getent", &["passwd", USER])) {
-        Some((user, group)) => drop(command.uid(user).gid(group)),
-        None => tracing::warn!("there is no user {USER}: the console runs as root"),
+    if let Some((user, group)) = server_account() {
+        command.uid(user).gid(group);
     }
     let mut server = command.spawn().map_err(system("cannot start the server"))?;
     drop(command);
     let check = check.iter().map(|word| (*word).to_owned()).collect();
+    let logins = Arc::new(Mutex::new(Logins::new(tickets::FOLDER.into())));
+    let (talking, ended) = mpsc::channel::<()>();
     std::thread::scope(|scope| {
-        let talking = scope.spawn(|| {
-            if let Err(error) = talk(&own, handover, &program, &Arc::new(check)) {
+        scope.spawn(|| {
+            if let Err(error) = talk(&own, handover, &program, &Arc::new(check), &logins) {
                 tracing::warn!("the console's server is gone: {error}");
             }
+            drop(talking);
         });
-        while let Some(is_due) = until.filter(|_| !talking.is_finished()) {
-            std::thread::sleep(GROUP_LOOK_INTERVAL);
-            if is_due() {
+        while ended.recv_timeout(UPKEEP_INTERVAL) == Err(mpsc::RecvTimeoutError::Timeout) {
+            locked(&logins).expire(Instant::now());
+            if until.is_some_and(|is_due| is_due()) {
                 // This fails only if it has ended already.
                 let _ = server.kill();
                 break;
             }
         }
     });
+    // A server that has only closed its socket must not keep its tickets.
+    drop(logins);
     server.wait().map_err(system("cannot wait for the server"))
+}
+
+/// The user of the server, with the group that opens the daemon's socket.
+fn server_account() -> Option<(u32, u32)> {
+    let account = |name| ids(&said("getent", &["passwd", name]));
+    let group = said("getent", &["group", GROUP]).split(':').nth(2).and_then(|number| number.parse().ok());
+    account(SERVER_USER).map(|(user, own)| (user, group.unwrap_or(own))).or_else(|| {
+        tracing::warn!("the console has all rights in the cluster, because its user is missing. Run `adduser --system {SERVER_USER}`");
+        account(USER)
+    })
 }
 
 /// Answers questions until the other side is gone.
@@ -166,6 +182,7 @@ fn talk(
     handover: &Handover,
     program: &std::path::Path,
     check: &Arc<Vec<String>>,
+    logins: &Arc<Mutex<Logins>>,
 ) -> std::io::Result<()> {
     let answers = Arc::new(Mutex::new(stream.try_clone()?));
     write_line(&answers, handover)?;
@@ -177,10 +194,12 @@ fn talk(
         }
         let question: Question = serde_json::from_str(&line)?;
         let (answers, program, check) = (Arc::clone(&answers), program.to_owned(), Arc::clone(check));
+        let logins = Arc::clone(logins);
         // The server asks for few at a time.
         std::thread::spawn(move || {
             let verdict =
                 ask(&program, &check, &question).unwrap_or_else(|error| Verdict::Unknown(error.to_string()));
+            let verdict = locked(&logins).record(&question, verdict, Instant::now());
             let _ = write_line(&answers, &Answer { number: question.number, verdict });
         });
     }
@@ -229,7 +248,7 @@ pub fn check_password() -> std::io::Result<()> {
     std::io::stdin().take(LINE_BYTES_MAXIMUM).read_to_string(&mut text)?;
     let question: Question = serde_json::from_str(&text)?;
     let Question { user, password, address, .. } = &question;
-    let is_member = said("id", &["-Gn", "--", user]).split_whitespace().any(|group| group == GROUP);
+    let is_member = said("id", &["-Gnz", "--", user]).split_terminator('\0').any(|group| group == GROUP);
     // Nobody may try the password of another account, or lock it by failures. PAM is still asked, so that the answer takes as long.
     let asked = if is_member { user } else { NO_USER };
     let verdict = match authenticate(SERVICE, asked, password.as_deref(), address) {
@@ -248,19 +267,6 @@ pub(crate) fn said(program: &str, words: &[&str]) -> String {
     let output = Command::new(program).args(words).stdin(Stdio::null()).stderr(Stdio::null()).output();
     let output = output.ok().filter(|output| output.status.success());
     output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default()
-}
-
-/// The members of a group, without the user that the cluster's own programs have.
-fn members(line: &str) -> Vec<&str> {
-    let names = line.trim_end().rsplit(':').next().unwrap_or_default();
-    names.split(',').filter(|name| !name.is_empty() && *name != USER).collect()
-}
-
-/// Whether a group is the primary group of a user other than the cluster's own. The group's line does not list such users.
-fn is_primary(group: &str, passwd: &str) -> bool {
-    let number = group.split(':').nth(2).and_then(|number| number.parse().ok());
-    let others = passwd.lines().filter(|line| line.split(':').next() != Some(USER));
-    others.filter_map(ids).any(|(_, own)| Some(own) == number)
 }
 
 /// The numbers of a user and its group.
@@ -287,13 +293,9 @@ mod tests {
     }
 
     #[test]
-    fn who_is_in_the_group_is_read() {
-        assert_eq!(members("haclient:x:112:hacluster,ops1,ops2\n"), ["ops1", "ops2"]);
-        assert!(members("haclient:x:112:\n").is_empty() && members("").is_empty());
+    fn the_numbers_of_a_user_are_read() {
         assert_eq!(ids("hacluster:x:107:112::/var/lib/pacemaker:/usr/sbin/nologin\n"), Some((107, 112)));
         assert_eq!(ids(""), None);
-        assert!(is_primary("haclient:x:112:\n", "root:x:0:0::/:\nops1:x:1000:112::/:\n"));
-        assert!(!is_primary("haclient:x:112:\n", "hacluster:x:107:112::/:\nops1:x:112:1000::/:\n"));
     }
 
     #[test]

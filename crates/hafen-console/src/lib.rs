@@ -1,8 +1,8 @@
 //! Shell: the web console. A process of its own beside the daemon, which it asks as any other client; the cluster does not notice when it
 //! ends.
 //!
-//! Three processes: the guard is root, asks PAM about passwords and knows the certificate's key; the server has no rights but those of
-//! `hacluster`, and does everything with those of who is logged in; each password is checked by a short-lived process.
+//! Three processes: the guard is root, asks PAM about passwords and knows the certificate's key; the server has only the rights of
+//! the users who are logged in; each password is checked by a short-lived process.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 mod access;
@@ -18,6 +18,7 @@ mod guard;
 mod hour;
 mod jobs;
 mod live;
+mod logins;
 mod metrics;
 mod moves;
 mod openapi;

@@ -9,15 +9,13 @@ use axum::extract::{ConnectInfo, State};
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
-use hafen_protocol::client::{StatusReport, UNKNOWN};
+use hafen_protocol::client::{ResourceState, StatusReport};
 use tokio::sync::Mutex;
 
 use crate::access::User;
 use crate::answers::Refused;
 use crate::server::Console;
 
-/// Whose rights the figures need.
-const READER: &str = "hacluster";
 /// Prometheus asks again soon.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -34,7 +32,7 @@ impl Local {
             return text.clone();
         }
         let read = tokio::task::spawn_blocking(move || {
-            let text = read_as(&console, READER);
+            let text = text(console.own_status(TIMEOUT).as_ref());
             last.insert((Instant::now(), text)).1.clone()
         });
         read.await.unwrap_or_else(|_| text(None))
@@ -122,13 +120,14 @@ fn text(status: Option<&StatusReport>) -> String {
     page.family(
         "hafen_resource_running",
         "On how many hosts a resource is known to be active.",
-        resources()
-            .map(|(name, one)| (name, if one.state == UNKNOWN { 0.0 } else { one.hosts.len() as f64 })),
+        resources().map(|(name, one)| {
+            (name, if one.resource_state() == ResourceState::Unknown { 0.0 } else { one.hosts.len() as f64 })
+        }),
     );
     page.family(
         "hafen_resource_info",
         "The state of a resource, as its label.",
-        resources().map(|(name, one)| (format!("{name},state=\"{}\"", label(&one.state)), 1.0)),
+        resources().map(|(name, one)| (format!("{name},state=\"{}\"", one.resource_state().as_str()), 1.0)),
     );
     let count = |count: usize| std::iter::once((String::new(), count as f64));
     page.family(
@@ -147,7 +146,7 @@ fn text(status: Option<&StatusReport>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use hafen_protocol::client::{HostReport, ResourceReport};
+    use hafen_protocol::client::{HostReport, ResourceReport, UNKNOWN};
 
     use super::*;
 

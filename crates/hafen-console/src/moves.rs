@@ -12,7 +12,7 @@ use crate::locked;
 use crate::server::{ANSWER_TIMEOUT, Console};
 
 /// So long a move is waited for. Then its constraint stays, and the status names it.
-const WITHIN: Duration = Duration::from_secs(1_800);
+pub(crate) const WITHIN: Duration = Duration::from_secs(1_800);
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 /// What is restarted is down until its constraint is gone.
 const RESTART_LOOK_INTERVAL: Duration = Duration::from_millis(250);

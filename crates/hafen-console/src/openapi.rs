@@ -62,10 +62,20 @@ use crate::api::{
 )]
 struct Document;
 
-/// The document, as JSON.
+/// The document, as JSON. Each operation names its right in `x-right`.
 #[must_use]
 pub fn document() -> String {
-    Document::openapi().to_pretty_json().unwrap_or_default() + "\n"
+    let mut document = Document::openapi();
+    for (path, right, _) in crate::api::routes() {
+        let item = document.paths.paths.entry(path.to_owned()).or_default();
+        for operation in [&mut item.get, &mut item.post].into_iter().flatten() {
+            operation
+                .extensions
+                .get_or_insert_default()
+                .insert("x-right".to_owned(), serde_json::json!(right));
+        }
+    }
+    document.to_pretty_json().unwrap_or_default() + "\n"
 }
 
 #[cfg(test)]

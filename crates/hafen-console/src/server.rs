@@ -13,7 +13,7 @@ use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use hafen_client::{Client, ClientError};
 use hafen_operations::{Cluster, Failure};
-use hafen_protocol::client::{Reply, Request as Asked};
+use hafen_protocol::client::{Reply, Request as Asked, StatusReport};
 use rustls::ServerConfig;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -142,6 +142,11 @@ impl Console {
         let mut client = (self.connect)(timeout)?;
         client.act_as(user);
         Ok(client)
+    }
+
+    /// The status, which the daemon gives to the server without a log-in.
+    pub(crate) fn own_status(&self, timeout: Duration) -> Option<StatusReport> {
+        (self.connect)(timeout).and_then(|mut client| client.status()).ok()
     }
 
     /// As [`Self::work`], and logs the request and whether the cluster accepted it. `what` is an infinitive, such as "fence host1".
@@ -319,7 +324,7 @@ fn acceptor(certificate: &str, key: &str) -> Result<(TlsAcceptor, String), Conso
 
 fn router(console: &Arc<Console>) -> Router {
     Router::new()
-        .merge(api::router())
+        .merge(api::router(console))
         .route("/metrics", axum::routing::get(metrics::metrics))
         .fallback(assets::serve)
         .layer(middleware::from_fn_with_state(Arc::clone(console), same_origin))

@@ -14,7 +14,7 @@ use crate::server::Console;
 /// A session ends when it was not used for so long. An open page uses it.
 pub(crate) const IDLE_MAXIMUM: Duration = Duration::from_secs(1_800);
 /// It ends in any case after so long.
-const AGE_MAXIMUM: Duration = Duration::from_secs(43_200);
+pub(crate) const AGE_MAXIMUM: Duration = Duration::from_secs(43_200);
 /// So many sessions a user has: the one that was not used for the longest time makes room.
 const OF_USER_MAXIMUM: usize = 100;
 /// How often the accounts of those who are logged in are checked again.

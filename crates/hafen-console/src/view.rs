@@ -97,7 +97,7 @@ pub(crate) struct HostView {
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct MachineView {
     condition: State,
-    /// `running`, `stopped`, `starting`, `stopping`, `migrating`, `restarting`, `failed`, `blocked`, `unknown`.
+    /// `running`, `paused`, `stopped`, `starting`, `stopping`, `migrating`, `restarting`, `failed`, `blocked`, `unknown`.
     state: String,
     /// Why it is so, if there is something to say.
     reason: String,
@@ -192,7 +192,9 @@ impl View {
                 condition,
                 state: match condition == State::Busy && picture.is_restarting(found) {
                     true => "restarting".to_owned(),
-                    false => report.map(|report| report.state.clone()).unwrap_or_default(),
+                    false => {
+                        report.map(|report| report.resource_state().as_str().to_owned()).unwrap_or_default()
+                    }
                 },
                 reason: report.map(|report| report.reason.clone()).unwrap_or_default(),
                 hosts: found.hosts.clone(),

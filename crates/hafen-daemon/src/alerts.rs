@@ -80,6 +80,12 @@ pub(crate) fn user() -> Option<(u32, u32)> {
     rustix::process::geteuid().is_root().then_some(user)
 }
 
+/// The same for curl. It talks to outside servers, so it has an account without rights in the cluster.
+pub(crate) fn network_user() -> Option<(u32, u32)> {
+    let passwd = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
+    user().map(|_| user_of(&passwd, "hafen-alerts").unwrap_or(NOBODY))
+}
+
 /// User and group of a name.
 fn user_of(passwd: &str, name: &str) -> Option<(u32, u32)> {
     let line = passwd.lines().find(|line| line.split(':').next() == Some(name))?;

@@ -8,19 +8,22 @@ use std::sync::Arc;
 
 use hafen_cib::acl::User;
 use hafen_protocol::client::{Failure, Numbered, Reply, Request};
+use hafen_vm::secrets::{masked_cib, masked_patchset};
 use tokio::io::AsyncWriteExt;
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
+use self::caller::Caller;
 use self::follow::Follower;
 use self::incoming::{Ended, Incoming};
 use self::quotas::{Memory, Place, Quotas};
 use crate::changes;
 use crate::consoles::{self, Consoles};
 use crate::log::{self, SharedEvents};
-use crate::users::{self, Peer};
+use crate::users::Peer;
 
+mod caller;
 mod follow;
 mod incoming;
 mod quotas;
@@ -93,6 +96,34 @@ impl Surroundings {
         let event = ClientEvent::MayAsk { user: user.clone(), body: body.clone(), answer };
         self.requests.send(event).await.map_err(|_| ending())?;
         answered.await.map_err(|_| ending())?
+    }
+
+    /// Whether secrets are masked for a user. A hypervisor session could read them anyway.
+    async fn masks_for(&self, user: Option<User>) -> bool {
+        let Some(user) = user else { return false };
+        self.may_ask(&user, &Request::Hypervisor { host: String::new() }).await.is_err()
+    }
+
+    async fn transition_input(&self, number: u64, user: Option<User>) -> io::Result<Reply> {
+        let (folder, masks) = (Arc::clone(&self.store_dir), self.masks_for(user).await);
+        let read = move || match log::input(&folder, number) {
+            Ok(xml) if masks => Reply::Xml { xml: masked_cib(&xml).unwrap_or_default() },
+            Ok(xml) => Reply::Xml { xml },
+            Err(error) => no_input(number, &error),
+        };
+        Ok(tokio::task::spawn_blocking(read).await?)
+    }
+
+    async fn changes(&self, user: Option<User>) -> io::Result<Reply> {
+        let (folder, masks) = (Arc::clone(&self.store_dir), self.masks_for(user).await);
+        let read = move || {
+            let mut records = changes::all(&folder);
+            for record in records.iter_mut().filter(|_| masks) {
+                record.undo = record.undo.as_deref().and_then(masked_patchset);
+            }
+            Reply::Changes { records }
+        };
+        Ok(tokio::task::spawn_blocking(read).await?)
     }
 }
 
@@ -194,7 +225,7 @@ async fn converse(
     place: &Place,
     surroundings: Surroundings,
 ) -> io::Result<()> {
-    let user = peer.user().await;
+    let mut caller = Caller::of(peer).await;
     let (read, mut write) = stream.into_split();
     let mut incoming = Incoming::new(read, place.memory());
     let (answers, mut answered) = mpsc::channel::<Answer>(ANSWERS_MAXIMUM);
@@ -213,89 +244,42 @@ async fn converse(
         };
         let asked = serde_json::from_slice::<Numbered<Request>>(&line.bytes);
         drop(line.bytes);
-        let (asked, user) = match admitted(asked, user.as_ref(), &surroundings).await {
-            Ok(Admitted { asked, user }) => (asked, user),
-            Err(refused) => {
-                send(&mut write, &refused).await?;
-                continue;
-            }
+        let Numbered { number, body } = match asked {
+            Ok(asked) => asked,
+            Err(error) => return send(&mut write, &Numbered { number: 0, body: no_request(&error) }).await,
         };
-        match asked {
-            Ok(Numbered { number, body: Request::Events { after, follow } }) => {
+        let reply = match caller.admit(body, &surroundings).await {
+            Err(failure) => Reply::Failed(failure),
+            Ok((Request::Events { after, follow }, user)) => {
                 let follower = Follower { number, follow, user, peer, surroundings };
                 return follower.send(after, &mut incoming, &mut write).await;
             }
-            Ok(Numbered { number, body: body @ (Request::Console { .. } | Request::Hypervisor { .. }) }) => {
-                match surroundings.consoles.open(body).await {
+            Ok((body @ (Request::Console { .. } | Request::Hypervisor { .. }), user)) => {
+                match surroundings.consoles.open(body.clone()).await {
                     Ok(console) => {
                         send(&mut write, &Numbered { number, body: Reply::Done { note: None } }).await?;
-                        consoles::carry(tokio::io::join(incoming.into_rest(), write), console).await;
+                        tokio::select! {
+                            () = consoles::carry(tokio::io::join(incoming.into_rest(), write), console) => {}
+                            () = caller::until_refused(peer, user, &body, &surroundings) => {}
+                        }
                         return Ok(());
                     }
-                    Err(failure) => {
-                        send(&mut write, &Numbered { number, body: Reply::Failed(failure) }).await?
-                    }
+                    Err(failure) => Reply::Failed(failure),
                 }
             }
-            Ok(Numbered { number, body: Request::TransitionInput { number: transition } }) => {
-                let folder = Arc::clone(&surroundings.store_dir);
-                let found = tokio::task::spawn_blocking(move || log::input(&folder, transition)).await?;
-                let body = found.map_or_else(|error| no_input(transition, &error), |xml| Reply::Xml { xml });
-                send(&mut write, &Numbered { number, body }).await?;
+            Ok((Request::TransitionInput { number }, user)) => {
+                surroundings.transition_input(number, user).await?
             }
-            Ok(Numbered { number, body: Request::Changes }) => {
-                let folder = Arc::clone(&surroundings.store_dir);
-                let records = tokio::task::spawn_blocking(move || changes::all(&folder)).await?;
-                send(&mut write, &Numbered { number, body: Reply::Changes { records } }).await?;
-            }
-            Ok(Numbered { number, body }) => {
+            Ok((Request::Changes, user)) => surroundings.changes(user).await?,
+            Ok((body, user)) => {
                 let asker = ReplyTo { number, answers: answers.clone(), memory: line.memory };
                 let event = ClientEvent::Asked { connection, user, body, asker };
                 surroundings.requests.send(event).await.map_err(|_| io::ErrorKind::BrokenPipe)?;
+                continue;
             }
-            Err(error) => {
-                return send(&mut write, &Numbered { number: 0, body: no_request(&error) }).await;
-            }
-        }
+        };
+        send(&mut write, &Numbered { number, body: reply }).await?;
     }
-}
-
-/// A request, and with whose rights it is made.
-struct Admitted {
-    asked: Result<Numbered<Request>, serde_json::Error>,
-    user: Option<User>,
-}
-
-/// Settles with whose rights a request is made, and asks the loop about what is answered here. The error is the answer.
-async fn admitted(
-    asked: Result<Numbered<Request>, serde_json::Error>,
-    user: Option<&User>,
-    surroundings: &Surroundings,
-) -> Result<Admitted, Numbered<Reply>> {
-    let (number, body) = match asked {
-        Ok(Numbered { number, body }) => (number, body),
-        Err(error) => return Ok(Admitted { asked: Err(error), user: user.cloned() }),
-    };
-    let (body, user) = match (body, user) {
-        (Request::As { user, body }, None) => (*body, users::named(&user).await),
-        // As with Pacemaker: who may not take another's rights has his own.
-        (Request::As { body, .. }, Some(user)) => (*body, Some(user.clone())),
-        (body, user) => (body, user.cloned()),
-    };
-    if let (
-        Some(user),
-        Request::Events { .. }
-        | Request::TransitionInput { .. }
-        | Request::Changes
-        | Request::Console { .. }
-        | Request::Hypervisor { .. }
-        | Request::As { .. },
-    ) = (&user, &body)
-    {
-        let failed = |failure| Numbered { number, body: Reply::Failed(failure) };
-        surroundings.may_ask(user, &body).await.map_err(failed)?;
-    }
-    Ok(Admitted { asked: Ok(Numbered { number, body }), user })
 }
 
 fn ending() -> Failure {

@@ -95,6 +95,12 @@ pub(crate) fn equip_operation(operation: &mut wire::Operation) {
         && let Ok(program) = std::env::current_exe()
     {
         crate::bundles::equip(&mut operation.parameters, node, &program);
+        if operation.task == "start"
+            && let Err(error) =
+                hafen_setup::remote::container::limit_folder(&hafen_setup::Paths::default(), node)
+        {
+            tracing::warn!(%error, "the container of {node} can fill /run, because its folder cannot be mounted");
+        }
     }
 }
 

@@ -49,8 +49,8 @@ impl Peer {
         if user.name.starts_with('#') {
             let passwd = said("getent", &["passwd", &uid.to_string()]).await;
             user = User::numbered(uid, gid, &passwd, &table("/etc/group"));
-            let groups = said("id", &["-Gn", &uid.to_string()]).await;
-            user.groups.extend(groups.split_whitespace().map(str::to_owned));
+            let groups = said("id", &["-Gnz", &uid.to_string()]).await;
+            user.groups.extend(groups.split_terminator('\0').map(str::to_owned));
         }
         Some(user).filter(|user| !user.is_almighty())
     }
@@ -62,8 +62,8 @@ pub(crate) async fn named(name: &str) -> Option<User> {
     let mut user = User::named(name, &passwd, &table("/etc/group"));
     let is_local = passwd.lines().any(|line| line.split(':').next() == Some(name));
     if !is_local {
-        let groups = said("id", &["-Gn", "--", name]).await;
-        user.groups.extend(groups.split_whitespace().map(str::to_owned));
+        let groups = said("id", &["-Gnz", "--", name]).await;
+        user.groups.extend(groups.split_terminator('\0').map(str::to_owned));
     }
     Some(user).filter(|user| !user.is_almighty())
 }

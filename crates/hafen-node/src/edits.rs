@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 
 use hafen_cib::Cib;
 use hafen_cib::checks::{self, Finding};
+use hafen_cib::secrets::MASK;
 use hafen_cib::xml::{Element, NodeId};
 use hafen_protocol::HostId;
 use hafen_protocol::client::{Edit, Failure, parse_fragment};
 use hafen_scheduler::second_starts;
+use hafen_vm::secrets;
 
 /// Refuses what makes a configuration wrong that was not wrong before; old faults stand in nobody's way.
 pub(crate) fn check(before: &Cib, after: &Cib) -> Result<(), Failure> {
@@ -44,6 +46,20 @@ pub(crate) fn refuse_second_starts(after: &Cib, edits: &[Edit], now: u64) -> Res
         }
     }
     after.status().map_or(Ok(()), judge)
+}
+
+/// Keeps masks out of the configuration.
+pub(crate) fn refuse_masks(before: &Cib, after: &Cib) -> Result<(), Failure> {
+    let Some(pair) = secrets::stored_mask(before, after) else { return Ok(()) };
+    let owner =
+        pair.parent().and_then(Element::parent).map_or("", |owner| owner.id().unwrap_or(owner.name()));
+    Err(Failure::invalid(
+        format!(
+            "`{}` of {owner} has {MASK} in place of a secret",
+            pair.attribute("name").unwrap_or_default()
+        ),
+        "Give the real value, or use a copy that an administrator has saved",
+    ))
 }
 
 /// The configured hosts are nodes of the CIB, whatever an edit did to that section.

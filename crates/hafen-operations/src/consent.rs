@@ -57,6 +57,18 @@ pub fn danger(preview: &Preview, named: &[String]) -> Option<Danger> {
     unprotects.then_some(Danger::Unprotects)
 }
 
+/// An error for each host that a change would have fenced by ending maintenance mode. `preview` is called only for such a change.
+pub fn fencings_after_maintenance(
+    before: &Cib,
+    after: &Cib,
+    preview: impl FnOnce() -> Option<Preview>,
+) -> Vec<String> {
+    let is_ended = before.property_boolean("maintenance-mode") && !after.property_boolean("maintenance-mode");
+    let consequences = is_ended.then(preview).flatten().into_iter().flat_map(|preview| preview.consequences);
+    let fenced = consequences.filter(|one| one.verb.starts_with("Fence"));
+    fenced.map(|one| format!("the end of maintenance mode would fence {}", one.subject)).collect()
+}
+
 /// The resources that are named, with what is in them.
 #[must_use]
 pub fn named_parts(cib: &Cib, named: &[String]) -> Vec<String> {

@@ -13,6 +13,8 @@ pub enum Inquiry {
     Check,
     /// When Corosync notices a loss: [`Detection`].
     Detection,
+    /// The users who can reach the daemon: [`crate::Accounts`].
+    Accounts,
     /// The event log: `Vec<Event>`.
     Events,
     /// The input of a transition that this host has planned: `String`.

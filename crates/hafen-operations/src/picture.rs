@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_cib::Cib;
 use hafen_protocol::client::{
-    FailedOperation, FenceRecord, HostReport, RemoteReport, ResourceReport, StatusReport, UNKNOWN,
+    FailedOperation, FenceRecord, HostReport, RemoteReport, ResourceState, StatusReport,
 };
 use hafen_scheduler::{Leftover, Whereabouts, leftovers, planned_on_return, whereabouts};
 
@@ -27,6 +27,8 @@ pub struct Picture {
     pub leftovers: Vec<Leftover>,
     /// When it was looked at, in seconds since 1970.
     pub seen_at: u64,
+    /// The states of the status, by resource.
+    states: BTreeMap<String, ResourceState>,
     /// What is stopped to be started again.
     halted: Vec<Halt>,
     /// The positions of failed operations in the status, by the resource's name in histories.
@@ -71,6 +73,7 @@ impl Picture {
         leftovers.extend(over.iter().map(Halt::leftover));
         let (remotes, awaited) = (status.remote_nodes.iter().map(as_host).collect(), BTreeMap::new());
         let mut picture = Self {
+            states: status.resources.iter().map(|one| (one.id.clone(), one.resource_state())).collect(),
             status,
             resources,
             conditions,
@@ -154,6 +157,7 @@ impl Picture {
             one.is_primitive && !one.hosts.is_empty() && one.hosts.iter().all(is_lost) && is_vm(&one.name)
         };
         let unfenced = self.resources.iter().filter(on_lost).count();
+        let paused = self.states.values().filter(|state| **state == ResourceState::Paused).count();
         match self.machines() {
             (0, _) => None,
             _ if !self.sees_all() => {
@@ -173,6 +177,8 @@ impl Picture {
                     verb(unfenced)
                 ))
             }
+            (_, 0) if paused == 1 => Some("1 VM is paused".to_owned()),
+            (_, 0) if paused > 1 => Some(format!("{paused} VMs are paused")),
             (1, 0) => Some("The machine runs".to_owned()),
             (1, 1) => Some("The machine is down".to_owned()),
             (all, 0) => Some(format!("All {all} machines run")),
@@ -200,11 +206,13 @@ impl Picture {
 
     /// Whether the host that answers cannot know if it runs: others, which it does not see, may do it.
     pub fn is_unknown(&self, resource: &Whereabouts) -> bool {
-        let its = |report: &&ResourceReport| report.id == resource.name || report.id == resource.history;
-        let report = self.status.resources.iter().find(its);
-        resource.is_primitive
-            && resource.hosts.is_empty()
-            && report.is_some_and(|report| report.state == UNKNOWN)
+        resource.hosts.is_empty() && self.state_of(resource) == Some(ResourceState::Unknown)
+    }
+
+    /// The state of a primitive. The instances of a clone share one.
+    pub fn state_of(&self, resource: &Whereabouts) -> Option<ResourceState> {
+        let state = self.states.get(&resource.name).or_else(|| self.states.get(&resource.history));
+        state.copied().filter(|_| resource.is_primitive)
     }
 
     /// The operation, fencing or pause that delays the start of a resource.
@@ -300,6 +308,7 @@ impl Picture {
             _ if resource.hosts.len() > 1 && !in_clone && !is_fence_device(resource) => Condition::Wrong,
             _ if has("maintenance") || has("unmanaged") || resource.is_orphan => Condition::Warn,
             _ if self.failures_of(resource).next().is_some() => Condition::Warn,
+            _ if self.state_of(resource) == Some(ResourceState::Paused) => Condition::Warn,
             _ => Condition::Good,
         }
     }

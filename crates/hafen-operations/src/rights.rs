@@ -1,9 +1,17 @@
 //! What the access lists will say to a change, before it is made. The daemon decides; this only tells it early, and in words.
 
 use hafen_cib::Cib;
-use hafen_cib::acl::{self, Denied, User};
+use hafen_cib::acl::{self, User};
 
 use crate::Considered;
+
+/// Whether a user could turn the ACLs off.
+#[must_use]
+pub fn administers(cib: &Cib, user: &User) -> bool {
+    let mut open = cib.clone();
+    open.set_property("enable-acl", "false");
+    !acl::applies(cib, user) || acl::allowed(cib, &open, user).is_ok()
+}
 
 impl Considered {
     /// Why a user may not make these changes. Nothing where they may, or cannot read their own rights.
@@ -16,35 +24,15 @@ impl Considered {
         // A clean-up changes the status, which has rights of its own.
         let mut after = crate::reconfigured(&self.before, &self.after);
         after.set_version(self.before.version());
-        acl::allowed(&self.before, &after, user).err().map(|denied| self.in_words(&denied))
+        acl::allowed(&self.before, &after, user)
+            .err()
+            .map(|denied| format!("{}. Ask an administrator for a role that permits it", denied.summary()))
     }
 
     /// Whether a user who may change the rights now could not take these changes back.
     #[must_use]
     pub fn locks_out(&self, user: &User) -> bool {
-        let administers = |cib: &Cib| {
-            let mut open = cib.clone();
-            open.set_property("enable-acl", "false");
-            !acl::applies(cib, user) || acl::allowed(cib, &open, user).is_ok()
-        };
-        !administers(&self.after) && administers(&self.before)
-    }
-
-    fn in_words(&self, Denied { user, act, place }: &Denied) -> String {
-        let id = place.rsplit("[@id='").next().and_then(|rest| rest.split('\'').next()).unwrap_or_default();
-        let element = self.after.document().by_id(id).or(self.before.document().by_id(id));
-        let object = std::iter::successors(element, |one| one.parent())
-            .find(|one| one.parent().is_some_and(|above| above.id().is_none() || one.name() == "primitive"));
-        let what = match object.map(|one| (one, one.name(), one.id().unwrap_or_default())) {
-            Some((one, "rsc_location", id)) if id.starts_with("cli-") => {
-                format!("restart, move or ban {}", one.attribute("rsc").unwrap_or(id))
-            }
-            Some((one, "node", id)) => format!("change {}", one.attribute("uname").unwrap_or(id)),
-            Some((_, "cluster_property_set", _)) => "change the options of the cluster".to_owned(),
-            Some((.., outer)) => format!("{} {outer}", if outer == id { act } else { "change" }),
-            None => format!("{act} {place}"),
-        };
-        format!("{user} may not {what}. Ask an administrator for a role that permits it")
+        !administers(&self.after, user) && administers(&self.before, user)
     }
 }
 

@@ -5,6 +5,8 @@ mod devices;
 mod edits;
 mod event;
 mod report;
+mod rights;
+mod state;
 
 use serde::{Deserialize, Serialize};
 
@@ -12,12 +14,14 @@ use crate::message::{FenceTry, ProofLevel};
 
 pub use advice::Advice;
 pub use devices::{FailedDevice, failed_devices};
-pub use edits::{edited, parse_fragment};
+pub use edits::{edited, parse_fragment, without_digests};
 pub use event::{Event, EventResult};
 pub use report::{
     FailedOperation, GapExtent, HostReport, LEFT_RUNNING, LinkReport, ProtectionGap, RemoteReport,
     ResourceReport, StatusReport, TransitionReport, UNDER_WAY_MAXIMUM, UNKNOWN,
 };
+pub use rights::{NodeRight, Required, UserRight};
+pub use state::ResourceState;
 
 /// A request with the client's number for it; the answer carries the same number.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -132,8 +136,8 @@ pub enum Request {
         /// Whose; nothing: all hosts'.
         host: Option<String>,
     },
-    /// The same as another user would ask it, with no more than that user's rights. From any but root and `hacluster` it
-    /// is what that one asks himself.
+    /// The same as another user would ask it, with no more than that user's rights. Root and `hacluster` may name anybody, and the
+    /// web console those who are logged in. All others keep their own rights.
     As {
         /// The user's name.
         user: String,

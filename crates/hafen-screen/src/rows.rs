@@ -1,6 +1,7 @@
 //! The tree of resources, as rows: which there are, and what stands in one. Words are made for a row when it is drawn.
 
 use hafen_operations::{Condition, Picture, condition_of_host, failure_words, word_of_host};
+use hafen_protocol::client::ResourceState;
 use hafen_scheduler::Whereabouts;
 
 use crate::screen::View;
@@ -236,7 +237,8 @@ fn state_of(picture: &Picture, at: usize) -> String {
         (true, _) => "BLOCKED".to_owned(),
         (false, true) => "FAILED".to_owned(),
         _ if resource.is_orphan => format!("{} (removed)", resource.state),
-        _ if picture.is_unknown(resource) => "Unknown".to_owned(),
+        _ if picture.state_of(resource) == Some(ResourceState::Unknown) => "Unknown".to_owned(),
+        _ if picture.state_of(resource) == Some(ResourceState::Paused) => "Paused".to_owned(),
         _ => resource.state.to_owned(),
     }
 }

@@ -394,7 +394,9 @@ pub(crate) fn commit_here(host: &Host, digest: &str) -> Result<(), SetupError> {
         roster::now(&host.paths);
         let after = host.corosync_conf().map(|conf| conf.nodes()).unwrap_or_default();
         let gone = before.into_iter().filter(|node| after.iter().all(|other| other.name != node.name));
-        TokenStore::new(host.paths.tokens_dir()).end(&gone.map(|node| node.name).collect::<Vec<_>>())?;
+        let gone: Vec<String> = gone.map(|node| node.name).collect();
+        TokenStore::new(host.paths.tokens_dir()).end(&gone)?;
+        crate::renewal::former::add_hosts(host, &gone)?;
     } else if held(host)?.digest != digest {
         return Err(SetupError::state(
             format!("{} has not got ready for this change of corosync.conf", host.name),

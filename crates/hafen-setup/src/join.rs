@@ -120,6 +120,9 @@ fn again(
     let cluster = conf.cluster_name().unwrap_or_default().to_owned();
     let mut notes = vec![format!("this host is in the cluster '{cluster}' already")];
     if fingerprint != Some(token.fingerprint) {
+        if comeback::is_out(host, conf) {
+            return Err(SetupError::state(comeback::REMOVED, ""));
+        }
         if !come_back(host, options, token, conf)? {
             return Err(SetupError::state(
                 format!(

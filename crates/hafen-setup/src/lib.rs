@@ -5,6 +5,7 @@
 //! functions block; only [`peer::PeerPort`] and [`peer::StreamConnector`] belong into an event loop.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
+pub mod accounts;
 pub mod agreed;
 pub mod alerts;
 pub mod change;

@@ -21,6 +21,7 @@ use crate::comeback::Place;
 use crate::corosync_conf::{CorosyncConf, NodeEntry};
 use crate::host::{Host, parse_conf};
 use crate::peer::{Credentials, PEER_ALPN, PeerClient, has_other_certificates, is_not_a_member};
+use crate::renewal::former::{self, Retired};
 use crate::request::{PeerReply, PeerRequest, Target};
 pub use crate::roster::RemovedHost;
 use crate::{Kind, Paths, SetupError, agreed, change, clock, disk, roster};
@@ -50,6 +51,9 @@ pub struct Offer {
     pub highest_id: u32,
     /// The hosts that were removed last. New members pass the file on to them, too.
     pub removed: Vec<RemovedHost>,
+    /// The CAs that those hosts may still use. Only members get them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub retired: Vec<Retired>,
 }
 
 /// A stored offer.
@@ -108,6 +112,7 @@ pub(crate) fn receive(host: &Host, from: u32, offer: Offer) -> Result<(), SetupE
     if roster::now(&host.paths).is_some_and(|roster| roster.is_former(from)) {
         return Ok(());
     }
+    former::keep(host, &offer.retired)?;
     let version = offered.config_version();
     if version > own.config_version() {
         if pending(&host.paths).is_none_or(|known| version > known.conf().config_version()) {
@@ -169,6 +174,7 @@ impl Sender {
             text,
             highest_id: roster.highest_id,
             removed: roster.removed.clone(),
+            retired: if roster.removed.is_empty() { Vec::new() } else { former::retired(host) },
         });
         if self.offer != offer {
             *self = Self { offer: offer.clone(), replied: BTreeMap::new() };
@@ -177,6 +183,7 @@ impl Sender {
         let unaware = unaware_peers(&host.paths);
         let oldest_seconds = clock::wall_seconds().saturating_sub(REMOVED_SECONDS_MAXIMUM);
         let removed = roster.removed.into_iter().filter(|one| one.removed_seconds >= oldest_seconds);
+        let members = roster.hosts;
         let mut due: Vec<NodeEntry> = roster.nodes.into_iter().chain(removed.map(|one| one.node)).collect();
         due.retain(|node| node.name != host.name);
         due.retain(|node| {
@@ -185,10 +192,8 @@ impl Sender {
         if due.is_empty() {
             return Ok(());
         }
-        // Without an offer, any request shows whether a host accepts this one.
-        let request = offer.map_or(PeerRequest::Hello, PeerRequest::Offer);
         let mut still_unaware = unaware.clone();
-        for (target, reply) in send_to_all(host, &host.credentials()?, &due, &request) {
+        for (target, reply) in send_to_all(host, &host.credentials()?, &due, &members, offer.as_ref()) {
             match reply {
                 Err(error) if matches!(error.kind(), Kind::Unreachable | Kind::System) => continue,
                 Err(error) if is_not_a_member(&error) || has_other_certificates(&error) => {}
@@ -206,16 +211,28 @@ impl Sender {
     }
 }
 
-/// Sends a request to these hosts over all links at once, so that a dead link delays nothing.
+/// Sends an offer to these hosts over all links at once, so that a dead link delays nothing.
 fn send_to_all(
     host: &Host,
     credentials: &Credentials,
     nodes: &[NodeEntry],
-    request: &PeerRequest,
+    members: &BTreeSet<u32>,
+    offer: Option<&Offer>,
 ) -> Vec<(Target, Result<PeerReply, SetupError>)> {
     let send = |to: &Target| {
-        PeerClient::open(credentials.client(PEER_ALPN)?, to.id, to.name.clone(), to.address, TIMEOUT)?
-            .ask(request, TIMEOUT)
+        let mut offer = offer.cloned();
+        let of_removed = offer.as_mut().filter(|_| !members.contains(&to.id));
+        let retired = of_removed.map(|offer| std::mem::take(&mut offer.retired)).unwrap_or_default();
+        // Without an offer, any request shows whether a host accepts this one.
+        let request = offer.map_or(PeerRequest::Hello, PeerRequest::Offer);
+        let ask = |credentials: &Credentials| {
+            PeerClient::open(credentials.client(PEER_ALPN)?, to.id, to.name.clone(), to.address, TIMEOUT)?
+                .ask(&request, TIMEOUT)
+        };
+        retired.iter().fold(ask(credentials), |reply, old| match reply {
+            Err(error) if has_other_certificates(&error) => ask(&old.credentials(host)?),
+            reply => reply,
+        })
     };
     thread::scope(|scope| {
         let targets = nodes.iter().flat_map(|node| host.targets(node).unwrap_or_default());

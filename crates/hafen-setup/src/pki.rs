@@ -4,11 +4,13 @@
 //! loss of any host. Certificates have no end, so that a host whose clock is wrong can still be reached; who may speak is
 //! decided by the list of hosts.
 
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use rcgen::{
-    BasicConstraints, CertificateParams, CertificateSigningRequestParams, DistinguishedName, DnType,
-    ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose, SerialNumber, date_time_ymd,
+    BasicConstraints, CertificateParams, CertificateSigningRequestParams, CidrSubnet, DistinguishedName,
+    DnType, ExtendedKeyUsagePurpose, GeneralSubtree, IsCa, Issuer, KeyPair, KeyUsagePurpose, NameConstraints,
+    SerialNumber, date_time_ymd,
 };
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -58,9 +60,7 @@ impl Authority {
     /// When no key can be made.
     pub fn generate(cluster: &str) -> Result<Self, SetupError> {
         let key = KeyPair::generate().map_err(broken("make a key for the authority"))?;
-        let mut params = lasting(&format!("Hafen cluster {cluster}"))?;
-        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+        let params = of_authority(&format!("Hafen cluster {cluster}"))?;
         let certificate = params.self_signed(&key).map_err(broken("sign the authority's certificate"))?;
         Ok(Self { certificate_pem: certificate.pem(), key_pem: key.serialize_pem() })
     }
@@ -128,6 +128,34 @@ impl Authority {
     /// When the certificate cannot be read.
     pub fn fingerprint(&self) -> Result<[u8; 32], SetupError> {
         Ok(fingerprint(&self.der()?))
+    }
+
+    /// A second certificate for the same key, for browsers. It is valid only for these names and addresses, so no host can pose as another web site.
+    ///
+    /// # Errors
+    /// When the key or the certificate cannot be read.
+    pub fn limited_to(&self, names: &[String]) -> Result<String, SetupError> {
+        let key = KeyPair::from_pem(&self.key_pem).map_err(broken("read the authority's key"))?;
+        let der = self.der()?;
+        let parsed = x509_parser::parse_x509_certificate(&der).ok().map(|(_, parsed)| parsed);
+        let subject = parsed.as_ref().and_then(|one| one.subject().iter_common_name().next()?.as_str().ok());
+        let mut params = of_authority(subject.unwrap_or_default())?;
+        let subtree = |name: &str| match name.parse::<IpAddr>() {
+            Ok(address) => GeneralSubtree::IpAddress(CidrSubnet::from_addr_prefix(
+                address,
+                if address.is_ipv4() { 32 } else { 128 },
+            )),
+            Err(_) => GeneralSubtree::DnsName(name.to_owned()),
+        };
+        // A kind of name that is not listed would be unlimited.
+        let names = names.iter().map(String::as_str).chain(["localhost", "127.0.0.1", "::1"]);
+        params.name_constraints = Some(NameConstraints {
+            permitted_subtrees: names.map(subtree).collect(),
+            excluded_subtrees: Vec::new(),
+        });
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+        params.serial_number = Some(SerialNumber::from_slice(&serial()?));
+        Ok(params.self_signed(&key).map_err(broken("sign the authority's certificate"))?.pem())
     }
 
     /// Signs a host's request. What the certificate says is decided here; from the request comes only the key.
@@ -234,6 +262,13 @@ pub(crate) fn lasting(common_name: &str) -> Result<CertificateParams, SetupError
     params.distinguished_name = name;
     params.not_before = date_time_ymd(1970, 1, 1);
     params.not_after = date_time_ymd(9999, 12, 31);
+    Ok(params)
+}
+
+fn of_authority(common_name: &str) -> Result<CertificateParams, SetupError> {
+    let mut params = lasting(common_name)?;
+    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     Ok(params)
 }
 

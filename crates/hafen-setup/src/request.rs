@@ -98,6 +98,11 @@ pub enum PeerRequest {
         /// Which one.
         step: RenewalStep,
     },
+    /// Do a step of renewing Corosync's key.
+    CorosyncKey {
+        /// Which one.
+        step: crate::renewal::corosync::KeyStep,
+    },
     /// What was Pacemaker's configuration when the switch-over began?
     PacemakerCib,
     /// About libvirt and Xen. Earlier versions of hafen do not know this.

@@ -209,6 +209,10 @@ fn carry_out(host: &Host, from: u32, request: PeerRequest) -> Result<(), SetupEr
         PeerRequest::Commit { digest } => change::commit_here(host, &digest),
         PeerRequest::Abandon { digest } => change::abandon_here(host, &digest),
         PeerRequest::RemoveHost { host: name } => leave::remove_leaver(host, from, &name),
+        PeerRequest::CorosyncKey { step } => {
+            let _lock = host.lock()?;
+            renewal::corosync::step(host, &step)
+        }
         PeerRequest::Renew { step } => {
             let _lock = host.lock()?;
             renewal::step(host, &step)

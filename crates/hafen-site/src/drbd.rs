@@ -17,6 +17,9 @@ pub const FIRST_VOLUME_MINOR: u16 = 100;
 /// Has a host's actions after `fence-peer` and `split-brain`.
 const HANDLER: &str = "/usr/sbin/hafen ocf drbd-handler";
 
+/// The option with the secret by which the two hosts authenticate each other.
+const SECRET_OPTION: &str = "shared-secret";
+
 /// The two hosts that keep the same data.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mirror {
@@ -47,7 +50,14 @@ pub fn path(name: &str) -> String {
     format!("{FOLDER}/hafen-{name}.res")
 }
 
-/// The text of that file. `disk` gives the backing device of a host, and `version` is the major version of the kernel's DRBD.
+/// The secret in the file of a resource. It is set only when the resource is created, since a change would disconnect the hosts.
+pub fn secret_in(text: &str) -> Option<&str> {
+    text.lines()
+        .find_map(|line| line.trim().strip_prefix(SECRET_OPTION)?.split('"').nth(1))
+        .filter(|secret| !secret.is_empty())
+}
+
+/// The text of a resource's file. `disk` gives the backing device of a host, and `version` is the major version of the kernel's DRBD.
 pub fn resource(
     name: &str,
     minor: u16,
@@ -55,6 +65,7 @@ pub fn resource(
     disk: &dyn Fn(&str) -> String,
     guard: Guard,
     version: u32,
+    secret: Option<&str>,
 ) -> String {
     let fencing = "        fencing resource-and-stonith;\n";
     let (in_net, in_disk) = if version >= 9 { (fencing, "") } else { ("", fencing) };
@@ -71,9 +82,12 @@ pub fn resource(
         .sync_rate
         .map(|mib| format!("        c-max-rate {mib}M;\n        resync-rate {mib}M;\n"))
         .unwrap_or_default();
+    let login = secret
+        .map(|secret| format!("        cram-hmac-alg sha256;\n        {SECRET_OPTION} \"{secret}\";\n"))
+        .unwrap_or_default();
     // A split brain disconnects, which is DRBD's default.
     let mut text = format!(
-        "resource {name} {{\n    device minor {minor};\n    meta-disk internal;\n    net {{\n        protocol C;\n{in_net}    }}\n    \
+        "resource {name} {{\n    device minor {minor};\n    meta-disk internal;\n    net {{\n        protocol C;\n{login}{in_net}    }}\n    \
          disk {{\n{in_disk}        on-io-error detach;\n        c-fill-target 1M;\n{rate}    }}\n    \
          options {{\n        on-no-data-accessible suspend-io;\n    }}\n    \
          handlers {{\n        {handlers}\n        split-brain \"{HANDLER} split-brain\";\n    }}\n"

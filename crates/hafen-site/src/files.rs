@@ -1,7 +1,9 @@
 //! Changes of files, and the mark by which Hafen knows that somebody has edited one of its own.
 
+use hafen_cib::secrets::MASK;
 use md5::{Digest, Md5};
 
+use crate::drbd;
 use crate::facts::Files;
 
 const HEAD: &str = "# Written by `hafen site apply`. Change the site file instead of this one. Checksum: ";
@@ -53,6 +55,11 @@ impl FileChange {
         Self::of(files, path, body.map(marked)).map(|change| Self { overwrites, ..change })
     }
 
+    /// Whether only root may read the file.
+    pub fn is_private(&self) -> bool {
+        self.is_secret || self.after.as_deref().and_then(drbd::secret_in).is_some()
+    }
+
     /// What takes it back.
     pub(crate) fn reversed(&self) -> Self {
         Self { before: self.after.clone(), after: self.before.clone(), overwrites: false, ..self.clone() }
@@ -65,9 +72,13 @@ impl FileChange {
         }
         let [before, after] = [&self.before, &self.after].map(|text| {
             let text = text.as_deref().unwrap_or_default();
-            text.split_once('\n').filter(|(head, _)| head.starts_with(HEAD)).map_or(text, |(_, body)| body)
+            let body = text
+                .split_once('\n')
+                .filter(|(head, _)| head.starts_with(HEAD))
+                .map_or(text, |(_, body)| body);
+            drbd::secret_in(body).map_or_else(|| body.to_owned(), |secret| body.replace(secret, MASK))
         });
-        similar::TextDiff::from_lines(before, after).unified_diff().context_radius(2).to_string()
+        similar::TextDiff::from_lines(&before, &after).unified_diff().context_radius(2).to_string()
     }
 }
 

@@ -50,6 +50,7 @@ impl Findings {
     }
 
     fn add(&mut self, is_error: bool, line: usize, host: &str, what: String, fix: String) {
+        let [what, fix] = [what, fix].map(|text| hafen_cib::text::printable(&text));
         let line = Some(line).filter(|line| *line > 0);
         let hosts = Vec::from_iter(Some(host.to_owned()).filter(|host| !host.is_empty()));
         let is_dropped = self.is_full() && (!is_error || self.has_errors());

@@ -27,6 +27,8 @@ pub struct Site {
     pub pools: BTreeMap<String, Pool>,
     /// The password for the site's own SAN, if no host has one yet.
     pub(crate) new_password: Option<String>,
+    /// The secret that DRBD gets for new LUNs. It is not stored with the site.
+    pub new_drbd_secret: Option<String>,
     /// The line of each section and key, as in `bond.bond0` and `bond.bond0.ports`.
     pub(crate) lines: BTreeMap<String, usize>,
 }

@@ -78,8 +78,9 @@ pub fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut Findin
 /// Compares a site with the hosts that answered, of which the one that asks comes first. `erase` names the LUNs whose content may be destroyed.
 pub fn plan(site: &Site, hosts: &[Facts], cib: &Cib, erase: &[String]) -> Plan {
     let new = site.new_password.clone().map(|password| (san::PASSWORD_FILE.to_owned(), password));
+    let known = hosts.iter().rev().flat_map(|facts| facts.passwords.clone());
     let secrets: Secrets =
-        new.into_iter().chain(hosts.iter().rev().flat_map(|facts| facts.passwords.clone())).collect();
+        new.into_iter().chain(known).chain(san::replication_secrets(site, hosts)).collect();
     let mut plan = Plan {
         findings: Findings::default(),
         works: Vec::new(),

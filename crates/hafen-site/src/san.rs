@@ -55,6 +55,21 @@ impl Site {
     }
 }
 
+/// The DRBD secret of each LUN, by the path of its file. A LUN gets one only if both hosts have answered, and neither has it yet.
+pub(crate) fn replication_secrets(site: &Site, hosts: &[Facts]) -> Secrets {
+    let servers: Vec<&Facts> = hosts.iter().filter(|facts| site.san_hosts.contains(&facts.host)).collect();
+    let secret = |name: &str| {
+        let path = drbd::path(name);
+        let files: Vec<&String> = servers.iter().filter_map(|facts| facts.files.get(&path)).collect();
+        let is_new = files.is_empty()
+            && servers.len() == site.san_hosts.len()
+            && servers.iter().all(|one| !one.replicas.contains_key(name));
+        let known = files.into_iter().find_map(|text| drbd::secret_in(text));
+        Some((path, known.or(site.new_drbd_secret.as_deref().filter(|_| is_new))?.to_owned()))
+    };
+    site.served().filter_map(|(name, ..)| secret(name)).collect()
+}
+
 /// A SAN host's work: its DRBD resources, and then their first sync.
 pub(crate) fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut Findings) -> [Work; 2] {
     let (mut work, mut seed, host) = (Work::default(), Work::default(), &facts.host);
@@ -97,6 +112,8 @@ pub(crate) fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut
             );
         }
         let (path, replica) = (drbd::path(name), facts.replicas.get(name));
+        let secret =
+            secrets.get(&path).map(String::as_str).or_else(|| drbd::secret_in(facts.files.get(&path)?));
         let text = drbd::resource(
             name,
             number,
@@ -104,6 +121,7 @@ pub(crate) fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut
             &|host| served.disks[host].clone(),
             Guard::Scripts,
             facts.drbd_version,
+            secret,
         );
         let is_own = replica.is_some_and(|one| one.disk != "Diskless");
         let file = FileChange::of_own(&facts.files, &path, Some(&text));

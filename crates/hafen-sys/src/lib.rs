@@ -15,6 +15,7 @@ mod pidfd;
 mod priority;
 mod process;
 mod tap;
+pub mod tickets;
 mod watchdog;
 
 pub use corosync::corosync_library_failure;

@@ -13,4 +13,5 @@ pub mod tags;
 pub mod verify;
 
 pub use catalogue::Installed;
+pub use findings::values::misread_values;
 pub use findings::{Findings, new_errors};

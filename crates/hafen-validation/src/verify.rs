@@ -75,6 +75,7 @@ pub fn judge(document: Document) -> Report {
     }
     report.invalid = !report.conforms || !report.complaints.is_empty();
     report.found = checks::check(&cib).iter().map(|finding| finding.to_string()).collect();
+    report.found.extend(crate::findings::values::errors(&cib));
     report.found.extend(crate::findings::values::warnings(&cib));
     report
 }

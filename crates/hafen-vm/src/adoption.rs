@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use hafen_cib::{Cib, Element, NodeId};
 
+use crate::free_id;
 use crate::inventory::{VmAgent, agent_name};
-use crate::sets::{append_set, free_id};
+use crate::sets::append_set;
 
 /// What `ocf:hafen:libvirt` takes under the same name as `VirtualDomain`.
 const SAME: [&str; 6] = [

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use hafen_cib::{Cib, Document, Element, NodeId};
 
-use crate::sets::{append_operations, append_set, free_id, values};
+use crate::free_id;
+use crate::sets::{append_operations, append_set, values};
 
 /// A virtual machine that `ocf:hafen:qemu` runs.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

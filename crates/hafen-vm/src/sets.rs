@@ -1,5 +1,6 @@
 //! Named values of resources: `nvpair`s in sets, by Pacemaker's rules of who wins.
 
+use hafen_cib::free_id;
 use hafen_cib::values::Score;
 use hafen_cib::{Document, Element, NodeId};
 
@@ -72,17 +73,6 @@ fn append_pair(document: &mut Document, set: NodeId, set_id: &str, name: &str, v
     document.set_attribute(pair, "id", &free_id(document, &format!("{set_id}-{name}")));
     document.set_attribute(pair, "name", name);
     document.set_attribute(pair, "value", value);
-}
-
-/// This id, or with a number behind it when it is taken.
-pub fn free_id(document: &Document, wanted: &str) -> String {
-    let mut id = wanted.to_owned();
-    let mut number = 1_u32;
-    while document.by_id(&id).is_some() {
-        id = format!("{wanted}-{number}");
-        number += 1;
-    }
-    id
 }
 
 #[cfg(test)]

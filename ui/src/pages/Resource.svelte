@@ -75,6 +75,7 @@
     if (!machine && !resource) return `There is no ${name}`;
     if (isUnknown) return `${view.about.host} cannot tell whether ${name} runs`;
     if (shown.mayRun) return `${name} may still run on ${places.join(', ')}`;
+    if (machine?.state === 'paused') return `${name} is paused on ${places.join(', ')}`;
     if (isComing) return `${name} is starting`;
     if (isDown) return `${name} is ${resource && resource.kind !== 'primitive' && places.length ? 'partly ' : ''}down`;
     if (places.length === 0) return `${name} does not run`;

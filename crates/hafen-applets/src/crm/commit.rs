@@ -27,7 +27,8 @@ pub(super) fn commit(shell: &mut Shell, words: &[String]) -> Outcome {
         }
         return Ok(());
     };
-    let (base, work, status) = (draft.base.clone(), draft.work.clone(), draft.status.clone());
+    let (base, mut work, status) = (draft.base.clone(), draft.work.clone(), draft.status.clone());
+    hafen_vm::secrets::restore(&base, &mut work);
     let status = status.as_ref().map(Document::root);
     if !interrupt::while_doing(Doing::Preparing, || check_and_confirm(shell, &base, &work, status, force))? {
         outln!("nothing is committed");
@@ -92,16 +93,13 @@ pub(super) fn fencings_after_maintenance(
     present: &Cib,
     wanted: &Cib,
 ) -> Result<Vec<String>, ExitCode> {
-    let is_ended =
-        present.property_boolean("maintenance-mode") && !wanted.property_boolean("maintenance-mode");
-    if !is_ended || shell.source()?.daemon().is_none() {
+    if !present.property_boolean("maintenance-mode") || shell.source()?.daemon().is_none() {
         return Ok(Vec::new());
     }
-    let fenced =
-        preview_of(shell, wanted)?.consequences.into_iter().filter(|one| one.verb.starts_with("Fence"));
-    Ok(fenced
-        .map(|one| format!("the end of maintenance mode would fence {}. Bring it back first", one.subject))
-        .collect())
+    let mut failure = None;
+    let preview = || preview_of(shell, wanted).map_err(|exit| failure = Some(exit)).ok();
+    let fencings = hafen_operations::fencings_after_maintenance(present, wanted, preview);
+    failure.map_or(Ok(fencings.into_iter().map(|text| text + ". Bring it back first").collect()), Err)
 }
 
 /// What an option does not take would count as if it were not set.

@@ -233,6 +233,9 @@ impl Shell {
 
     /// The same with statements of the language.
     pub(super) fn page_statements(&self, text: &str) {
+        // A file must get the values as they are.
+        let shown = std::io::stdout().is_terminal().then(|| hafen_cib::text::printable(text));
+        let text = shown.as_deref().unwrap_or(text);
         if self.preferences.has_colours() { self.page(&painted(text)) } else { self.page(text) }
     }
 }

@@ -101,12 +101,11 @@ fn make_private(folder: &Path) -> std::io::Result<()> {
 
 /// Whether a line gives a password or the like: it is not remembered.
 fn holds_secret(line: &str) -> bool {
-    let word =
-        |word: &str| word.split_once('=').is_some_and(|(name, _)| hafen_agents::secrets::is_secret(name));
+    let word = |word: &str| word.split_once('=').is_some_and(|(name, _)| hafen_cib::secrets::is_secret(name));
     let words: Vec<&str> = line.split_whitespace().collect();
     // `param ID set NAME VALUE` has no sign between them.
     let set = words.iter().skip_while(|word| **word != "set").nth(1);
-    words.iter().any(|one| word(one)) || set.is_some_and(|name| hafen_agents::secrets::is_secret(name))
+    words.iter().any(|one| word(one)) || set.is_some_and(|name| hafen_cib::secrets::is_secret(name))
 }
 
 /// What the editor asks while somebody types.

@@ -107,7 +107,8 @@ pub(super) static ALL: [Topic; 20] = [
         "Security",
         "Who may do what",
         "root and the group haclient may use the cluster. Access control lists limit what\n\
-         the members of haclient may read and change:\n\n\
+         the members of haclient may read and change.\n\
+         `hafen user add` grants ready roles. For a role of your own:\n\n\
          property enable-acl=true\n\
          role operators write meta:vm1:target-role read status\n\
          acl_target anna operators",

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 
-use hafen_agents::secrets::{MASK, Secrets, is_secret};
+use hafen_agents::secrets::Secrets;
+use hafen_cib::secrets::{MASK, is_secret};
 use regex_lite::{Captures, Regex};
 
 /// An element with a name and a value.

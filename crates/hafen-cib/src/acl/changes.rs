@@ -22,6 +22,36 @@ pub struct Denied {
     pub act: &'static str,
     /// The element, as a path.
     pub place: String,
+    /// The same in the user's terms, such as `change vm1`.
+    what: String,
+}
+
+impl Denied {
+    /// The refusal without XML's terms.
+    #[must_use]
+    pub fn summary(&self) -> String {
+        format!("{} may not {}", self.user, self.what)
+    }
+}
+
+/// Describes an act by the object that contains the element.
+fn described(act: &str, element: Element<'_>) -> String {
+    let is_object = |one: &Element<'_>| {
+        one.name() == "primitive" || one.parent().is_some_and(|above| above.id().is_none())
+    };
+    let object = std::iter::successors(Some(element), |one| one.parent())
+        .filter(|one| one.name() != "op")
+        .find(is_object);
+    match object.and_then(|one| Some((one, one.name(), one.id()?))) {
+        Some((one, "rsc_location", id)) if id.starts_with("cli-") => {
+            format!("restart, move or ban {}", one.attribute("rsc").unwrap_or(id))
+        }
+        Some((one, "node" | "node_state", id)) => format!("change {}", one.attribute("uname").unwrap_or(id)),
+        Some((_, "cluster_property_set", _)) => "change the options of the cluster".to_owned(),
+        Some((_, "acl_role" | "acl_target" | "acl_group", _)) => "change roles".to_owned(),
+        Some((one, _, id)) => format!("{} {id}", if one.node() == element.node() { act } else { "change" }),
+        None => format!("{act} {}", element.name()),
+    }
 }
 
 /// Attributes of `<cib>` that the cluster itself changes, and the number that is compared as such.
@@ -107,7 +137,7 @@ struct Check<'a> {
 
 impl Check<'_> {
     fn denied(&self, act: &'static str, element: Element<'_>) -> Denied {
-        Denied { user: self.user.to_owned(), act, place: element.place() }
+        Denied { user: self.user.to_owned(), act, place: element.place(), what: described(act, element) }
     }
 
     /// Compares an element with what became of it: whether anything changed. The parser bounds the depth.

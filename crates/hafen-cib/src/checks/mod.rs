@@ -98,6 +98,14 @@ pub fn check_writing(cib: &Cib) -> Vec<Finding> {
     checker.findings
 }
 
+/// Check only for values that are cut off or replaced by a default.
+#[must_use]
+pub fn check_fallbacks(cib: &Cib) -> Vec<Finding> {
+    let mut checker = Checker { cib, findings: Vec::new() };
+    fallbacks::check(&mut checker);
+    checker.findings
+}
+
 /// Check `stonith-watchdog-timeout` alone, for hosts that hear of the loss of their quorum later than others lose them: by
 /// `quorum_known_ms`. [`check`] knows of no quorum device, and takes 0.
 #[must_use]

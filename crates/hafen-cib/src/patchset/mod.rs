@@ -107,6 +107,14 @@ const DIGEST_V3: &str = "digest";
 /// The attribute with the digest of the result as [`Cib::digest`] computes it.
 const DIGEST: &str = "tree-digest";
 
+/// Removes the digests from a patchset's XML, so that it applies to a CIB of which some parts are hidden or masked.
+pub fn remove_digests(patchset: &mut Document) {
+    let root = patchset.root().node();
+    for name in ["digest", "tree-digest"] {
+        patchset.remove_attribute(root, name);
+    }
+}
+
 impl Patchset {
     /// The changes from `old` to `new`, with the digest of `new`.
     ///

@@ -112,16 +112,19 @@ pub(crate) enum SwitchOverCommand {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum PkiCommand {
-    /// Replace the certificate authority and all host certificates while the cluster runs
+    /// Replace the certificate authority, all host certificates and Corosync's key while the cluster runs
     ///
     /// A host that was removed still has the old key; afterwards it admits nobody. Interrupted, it is completed by the next run.
-    /// Corosync's own key (/etc/corosync/authkey) stays: keep a removed host off the networks of the cluster.
+    /// Corosync's key is replaced only while all hosts are online. `hafen remove` does all this by itself.
     #[command(after_help = "Examples:\n  hafen pki renew\n  hafen pki renew --without host3")]
     Renew {
         /// Go on without a host that is off; it needs a new token when it comes back. May be given several times
         #[arg(long, value_name = "HOST")]
         without: Vec<String>,
     },
+    /// Print a CA certificate for browsers, which is valid only for the web consoles of the present hosts
+    #[command(after_help = "Example:\n  hafen pki browser-ca >hafen-consoles.pem")]
+    BrowserCa,
 }
 
 #[derive(Debug, Subcommand)]

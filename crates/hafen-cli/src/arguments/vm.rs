@@ -198,6 +198,7 @@ pub(crate) enum VmCommand {
         after_help = "Examples:\n  hafen vm migrate vm1 host2\n  hafen vm migrate vm1 host2 --until 2h\n  \
         hafen vm migrate vm1 host2 --until '2030-01-31 06:00'\n  hafen vm migrate vm1 --clear"
     )]
+    #[command(visible_alias = "move")]
     Migrate {
         /// Name
         vm: String,

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use hafen_setup::check::{Level, Line, collect, judge, worst};
+use hafen_setup::check::{Level, Line, Topic, collect, judge, worst};
 
 use super::setup::this_host;
 use super::text::wrapped;
@@ -18,6 +18,15 @@ pub(super) fn run(arguments: &CheckArguments) -> anyhow::Result<ExitCode> {
     };
     let situation = collect(&host, !arguments.no_fencing, &mut tell);
     let mut lines = judge(&situation);
+    let misread = situation.cib.iter().flat_map(hafen_validation::misread_values);
+    let fix = "Correct it with `hafen crm configure edit`";
+    lines.extend(misread.map(|what| Line {
+        topic: Topic::Protection,
+        level: Level::Warning,
+        what,
+        mend: fix.to_owned(),
+    }));
+    lines.sort_by_key(|line| (line.topic, std::cmp::Reverse(line.level)));
     let worst = worst(&lines);
     if arguments.quiet {
         lines.retain(|line| line.level >= Level::Warning);

@@ -77,7 +77,8 @@ fn own_certificate() -> Option<(PathBuf, PathBuf)> {
     let name = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let own = corosync_conf().and_then(|conf| conf.node(&name));
     let addresses = own.into_iter().flat_map(|node| node.addresses.into_values());
-    let names: Vec<String> = [name.clone(), "localhost".to_owned()].into_iter().chain(addresses).collect();
+    let names: Vec<String> =
+        [&name, "localhost", "127.0.0.1", "::1"].map(str::to_owned).into_iter().chain(addresses).collect();
     let files = pki::console_files(&Paths::default().pki_dir(), &names);
     files.inspect_err(|error| tracing::warn!("the console has no certificate: {error}")).ok()
 }

@@ -17,6 +17,7 @@ mod lab;
 mod manual;
 mod net;
 mod node;
+mod pki;
 mod process;
 mod prospects;
 mod quorum;
@@ -29,11 +30,12 @@ mod storage;
 mod switch_over;
 mod text;
 mod token;
+mod user;
 mod vm;
 
 use std::process::ExitCode;
 
-use crate::arguments::{Arguments, Command, LinkCommand, PkiCommand};
+use crate::arguments::{Arguments, Command, LinkCommand};
 use crate::{exit, trial};
 
 /// Runs a subcommand.
@@ -46,11 +48,11 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Command::SwitchOver(command) => switch_over::run(command, connection),
         Command::Token { lifetime, remote } => setup::token(&lifetime, remote),
         Command::Leave { last, removed, assent } => setup::leave(last, removed, assent.yes),
-        Command::Remove { targets } => setup::remove(&targets, connection),
+        Command::Remove { targets, keep_keys } => setup::remove(&targets, keep_keys, connection),
         Command::Link { command: LinkCommand::Add { network, addresses } } => {
             setup::add_link(&network, addresses)
         }
-        Command::Pki { command: PkiCommand::Renew { without } } => setup::renew(without),
+        Command::Pki { command } => pki::run(command),
         Command::Files { command } => files::run(command),
         Command::Shell { words } => Ok(process::shell(words)),
         Command::Status { watch, json } => status::run(connection, watch, json),
@@ -76,6 +78,7 @@ pub(crate) fn run(arguments: Arguments) -> anyhow::Result<ExitCode> {
         Command::Lab(command) => lab::run(command, connection),
         Command::Alarm(arguments) => alarm::run(arguments, connection),
         Command::Alert(command) => alert::run(command, connection),
+        Command::User(command) => user::run(command, connection),
         Command::Fence(command) => fence::run(command, connection),
         Command::Quorum(arguments) => quorum::run(arguments, connection),
         Command::Check(arguments) => check::run(&arguments),

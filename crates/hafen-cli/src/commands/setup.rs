@@ -9,9 +9,7 @@ use hafen_applets::guard::{self, Asks};
 use hafen_client::Client;
 use hafen_operations::{Cluster, Consent, HostMode};
 use hafen_setup::fencing::{self, Device};
-use hafen_setup::{
-    Host, Paths, init, join, leave, link, migration, remote, renewal, ring_check, token, tune,
-};
+use hafen_setup::{Host, Paths, init, join, leave, link, migration, remote, ring_check, token, tune};
 
 use super::editing::manner;
 use super::secret;
@@ -38,7 +36,7 @@ pub(super) fn this_host() -> anyhow::Result<Host> {
     Ok(Host::this(Paths::default())?)
 }
 
-fn tell(notes: &[String]) {
+pub(super) fn tell(notes: &[String]) {
     for note in notes {
         eprintln!("note: {note}");
     }
@@ -222,14 +220,14 @@ pub(super) fn leave(last: bool, removed: bool, yes: bool) -> anyhow::Result<Exit
         outln!("Its files of that cluster are kept in {}.", folder.display());
         if !last {
             outln!(
-                "The key that admits hosts is among them. If others get at this host, run on one that stays: hafen pki renew"
+                "The cluster's keys are among them. Unless `hafen remove` has renewed those, run on a host that stays: hafen pki renew"
             );
         }
     }
     Ok(ExitCode::SUCCESS)
 }
 
-pub(super) fn remove(names: &[String], connection: &Connection) -> anyhow::Result<ExitCode> {
+pub(super) fn remove(names: &[String], keep_keys: bool, connection: &Connection) -> anyhow::Result<ExitCode> {
     let host = this_host()?;
     // Whether a host may go is known to the daemon.
     drop(target::connect(connection)?.status()?);
@@ -249,17 +247,21 @@ pub(super) fn remove(names: &[String], connection: &Connection) -> anyhow::Resul
     for name in &names {
         leave::forget(&host, name)?;
     }
-    let (listed, is, has) =
-        (names.join(", "), are(&names, "is", "are"), are(&names, "It still has", "They still have"));
-    outln!("{listed} {is} out of the cluster, on all hosts.");
-    outln!("{has} the key that admits hosts. So that this key admits nobody any more, run: hafen pki renew");
+    outln!(
+        "{} {} out of the cluster, on all hosts.",
+        names.join(", "),
+        if names.len() == 1 { "is" } else { "are" }
+    );
+    if keep_keys {
+        outln!("A removed host still has the key that admits hosts. To replace it, run: hafen pki renew");
+    } else if let Err(error) = super::pki::renew(&host, Vec::new()) {
+        eprintln!(
+            "warning: a removed host still has the cluster's keys. Run 'hafen pki renew' later, because {error}"
+        );
+    }
     outln!("Switched on again, a removed host starts nothing. Clean it up there: hafen leave --removed");
     propose(&host);
     Ok(ExitCode::SUCCESS)
-}
-
-fn are<'a>(names: &[&str], one: &'a str, several: &'a str) -> &'a str {
-    if names.len() == 1 { one } else { several }
 }
 
 /// `hafen link add`.
@@ -270,22 +272,6 @@ pub(super) fn add_link(network: &str, addresses: Vec<(String, String)>) -> anyho
     let each: Vec<String> =
         added.addresses.iter().map(|(host, address)| format!("{host} {address}")).collect();
     outln!("Link {} is in use on all hosts: {}.", added.link, each.join(", "));
-    Ok(ExitCode::SUCCESS)
-}
-
-/// `hafen pki renew`.
-pub(super) fn renew(without: Vec<String>) -> anyhow::Result<ExitCode> {
-    let without = without.into_iter().collect();
-    let host = this_host()?;
-    let report = renewal::renew(&host, &without)?;
-    tell(&migration::refresh_all(&host));
-    if report.was_interrupted {
-        eprintln!("note: an earlier renewal was interrupted; it is completed, and all was renewed once more");
-    }
-    outln!("New key and certificates on {}. The old key admits nobody any more.", report.hosts.join(", "));
-    for name in without {
-        outln!("{name} has the old ones. When it is back, run 'hafen token' here, and type the line there.");
-    }
     Ok(ExitCode::SUCCESS)
 }
 

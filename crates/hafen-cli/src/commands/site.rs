@@ -193,6 +193,7 @@ fn plan_and_apply(
             hafen_site::san::PASSWORD_FILE
         );
     }
+    site.new_drbd_secret = Some(site::drbd::new_secret()?);
     let apply = Apply {
         host,
         site: &site,

@@ -163,7 +163,7 @@ fn remote_lines(nodes: &[RemoteReport]) -> Vec<String> {
 }
 
 fn resource_line(picture: &Picture, resource: &ResourceReport, width: usize) -> String {
-    let state = if resource.paused.is_some() { "paused" } else { &resource.state };
+    let state = resource.resource_state().as_str();
     let mut line = format!("  {:<width$}  {state:<10}", resource.id);
     if !resource.hosts.is_empty() {
         line += &format!(" {}", resource.hosts.join(", "));

@@ -17,7 +17,7 @@ use hafen_client::Client;
 use hafen_domain::Guest;
 use hafen_lab::{Lab, Layout, guests};
 use hafen_operations::{Cluster, DiskWish, Prospect, Resize, Switch, Way, Wish};
-use hafen_protocol::client::Edit;
+use hafen_protocol::client::{Edit, ResourceState};
 use hafen_vm::{VmDefinition, parse_until, virtual_machine, virtual_machines};
 
 use super::alarm::utc;
@@ -175,11 +175,7 @@ fn list(connection: &Connection) -> anyhow::Result<()> {
     row(["NAME", "STATE", "HOST", "MEMORY", "CPUS", "LIVE MIGRATION", "SINCE", "USES", "CPU"]);
     for machine in virtual_machines(&cib) {
         let report = status.resources.iter().find(|one| one.id == machine.id);
-        let state =
-            report.map_or(
-                "unknown",
-                |report| if report.paused.is_some() { "paused" } else { report.state.as_str() },
-            );
+        let state = report.map_or(ResourceState::Unknown, |report| report.resource_state()).as_str();
         let hosts = report.map(|report| report.hosts.join(",")).unwrap_or_default();
         let stored = Guest::stored(&cib, &machine.id)
             .and_then(Result::ok)

@@ -324,3 +324,27 @@ fn input_that_is_empty_or_too_large_is_refused_with_its_cause() {
         assert!((1..128).contains(&status) && text.contains(cause), "{line}: {status} {text}");
     }
 }
+
+#[test]
+fn ten_times_the_crm_text_costs_about_ten_times_the_work() {
+    if !hafen_testing::require_file("/usr/bin/valgrind") {
+        return;
+    }
+    let folder = tempfile::tempdir().expect("a folder");
+    let (cib, file) = (folder.path().join("cib.xml"), folder.path().join("text"));
+    for (head, line, count) in [
+        ("", "primitive vm@ ocf:hafen:libvirt params name=vm@ config=/vm@.xml\n", 30),
+        ("primitive a ocf:hafen:libvirt params name=a config=/a.xml", " op monitor interval=@", 200),
+    ] {
+        let [small, large] = [count, 10 * count].map(|count| {
+            std::fs::write(&cib, hafen_cib::Cib::new().to_xml()).expect("written");
+            let lines: String = (1..=count).map(|number| line.replace('@', &number.to_string())).collect();
+            std::fs::write(&file, format!("{head}{lines}")).expect("written");
+            let mut load = Command::new(env!("CARGO_BIN_EXE_hafen"));
+            hafen_testing::instructions(
+                load.env("CIB_file", &cib).args(["crm", "-F", "configure", "load", "update"]).arg(&file),
+            )
+        });
+        assert!(large < 12.0 * small, "{line}: {small} and {large} million instructions");
+    }
+}

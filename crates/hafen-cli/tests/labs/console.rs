@@ -6,6 +6,7 @@ mod http;
 mod large;
 mod limits;
 mod pages;
+mod roles;
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::SocketAddr;
@@ -276,7 +277,7 @@ fn write_users(folder: &Path, members: &str) {
 /// `hafen console` in namespaces of its own, with the user database of a folder and an empty network.
 fn with_own_users(folder: &Path) -> Command {
     let script = "for file in passwd shadow group; do mount --bind \"$0/$file\" /etc/$file; done; \
-                  mount --bind \"$0/pam\" /etc/pam.d/other; ip link set lo up; exec \"$@\"";
+                  mount --bind \"$0/pam\" /etc/pam.d/other; mount -t tmpfs none /run; ip link set lo up; exec \"$@\"";
     let mut command = Command::new("unshare");
     command.args(["--mount", "--net", "sh", "-euc", script]).arg(folder).args([EXECUTABLE, "console"]);
     command.env("HAFEN_SOCKET", folder.join("none"));

@@ -4,12 +4,14 @@
 mod agent_change;
 mod bundles;
 mod guards;
+mod keys;
 mod members;
 mod releases;
 mod remote;
 mod restarts;
 mod shutdown;
 mod switch_over;
+mod users;
 
 use std::time::{Duration, Instant};
 
@@ -288,7 +290,8 @@ fn hosts_leave_and_are_removed() {
     until("host2 is off", || shell(&lab, "host1", "hafen status").contains("host2     offline"));
     let leave = &["1 of 3 hosts would stay", "hafen remove host2"];
     refuses(&lab, "host3", "hafen leave", leave);
-    let removed = does(&lab, "host1", "hafen remove host2");
+    let removed = does(&lab, "host1", "hafen remove host2 --keep-keys");
+    assert!(said(&lab, "host3", "hafen check").contains("former hosts may still have keys"));
     assert!(removed.contains("still has the key") && removed.contains("hafen pki renew"), "{removed}");
     until("host2 is out", || !shell(&lab, "host3", "hafen status").contains("host2"));
     assert!(two_node(&lab, "host3"), "set again on removal");
@@ -324,7 +327,11 @@ fn certificates_are_renewed_while_the_cluster_runs() {
     until("host3 is off", || shell(&lab, "host1", "hafen status").contains("host3     offline"));
     refuses(&lab, "host1", "hafen pki renew", &["host3", "hafen remove host3", "--without host3"]);
     let renewed = does(&lab, "host1", "hafen pki renew --without host3");
-    assert!(renewed.contains("host3 has the old ones"), "{renewed}");
+    assert!(
+        renewed.contains("host3 has the old ones")
+            && renewed.contains("put off, because host3 is not online"),
+        "{renewed}"
+    );
     let back = does(&lab, "host3", &invited(&lab, "host1"));
     assert!(back.contains("new ones, too"), "{back}");
     settled(&lab, 3);

@@ -129,8 +129,13 @@ fn too_large(cluster: &mut Cluster, Considered { before, after, .. }: &Considere
 fn outcome_for(cluster: &mut Cluster, name: &str, considered: &Considered, proposed: &Proposed) -> Outcome {
     let mut outcome = Outcome::of(considered, &proposed.proposals);
     let mut errors = too_large(cluster, considered);
+    errors.extend(hafen_operations::fencings_after_maintenance(
+        &considered.before,
+        &considered.after,
+        || Some(considered.preview.clone()),
+    ));
     if [&considered.before, &considered.after].iter().any(|cib| cib.property_boolean("enable-acl")) {
-        let groups = said("id", &["-Gn", "--", name]).split_whitespace().map(str::to_owned).collect();
+        let groups = said("id", &["-Gnz", "--", name]).split_terminator('\0').map(str::to_owned).collect();
         let user = acl::User { name: name.to_owned(), groups };
         outcome.denied = considered.denied_to(&user);
         if considered.locks_out(&user) {

@@ -85,6 +85,11 @@ pub(crate) fn target(cursor: &mut Cursor<'_>, word: &str) -> Parsed<Body> {
     let first = cursor.need("a name")?;
     let mut draft = Draft::new(word, Id::Given(first.text.clone()), first.span);
     while let Some(role) = cursor.next() {
+        // The account's name, where it cannot be the ID.
+        if let Some(name) = role.text.strip_prefix("name=") {
+            draft.set("name", name);
+            continue;
+        }
         cursor.refer(&role.text, Kind::Role, role.span);
         draft.children.push(Draft::new("role", Id::Given(role.text.clone()), role.span));
     }

@@ -349,6 +349,7 @@ fn access(element: Element<'_>, word: &str) -> String {
 
 fn acl_target(element: Element<'_>) -> String {
     let mut parts = vec![format!("{} {}", element.name(), get(element, "id"))];
+    parts.extend(element.attribute("name").map(|name| format!("name={}", always_quoted(name))));
     parts.extend(element.children().filter_map(Element::id).map(str::to_string));
     parts.join(NEXT)
 }

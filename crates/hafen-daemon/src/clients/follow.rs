@@ -1,7 +1,6 @@
 //! The stream of events: to a client that may read them, for as long as it may.
 
 use std::io;
-use std::time::Duration;
 
 use hafen_cib::acl::User;
 use hafen_protocol::client::{Event, Failure, Numbered, Reply, Request};
@@ -9,14 +8,13 @@ use tokio::io::AsyncRead;
 use tokio::net::unix::OwnedWriteHalf;
 use tokio::time::{Instant, sleep_until};
 
+use super::caller::{RIGHTS_INTERVAL, recheck};
 use super::incoming::Incoming;
-use super::{GROUP, Surroundings, send};
-use crate::users::{self, Peer};
+use super::{Surroundings, send};
+use crate::users::Peer;
 
 /// Events that are sent at a time.
 const EVENTS_PER_TURN: usize = 64;
-/// How long somebody who has lost his rights may still read events where no event tells of that.
-const RIGHTS_INTERVAL: Duration = Duration::from_secs(15);
 /// Events after which the configuration may be another one, and with it the lists of who may do what.
 const MAY_CHANGE_RIGHTS: [&str; 5] = ["change", "conflict", "coordinator", "joined", "view"];
 
@@ -81,48 +79,12 @@ impl Follower {
     /// Whether the user has the right that he had at the beginning.
     async fn still_may(&mut self) -> Result<(), Failure> {
         let Some(before) = &self.user else { return Ok(()) };
-        // Root and hacluster may follow with the rights of another.
-        let own = self.peer.user().await;
-        let is_root = own.is_none();
-        let now = if is_root { users::named(&before.name).await } else { own };
-        let Some(now) = now else { return Ok(()) };
-        if !is_root && left_group(before, &now) {
-            return Err(Failure {
-                kind: "permission".to_owned(),
-                message: format!("{} is no longer in the group {GROUP}", now.name),
-                mend: "Who administers this host may add the user again".to_owned(),
-            });
-        }
         let body = Request::Events { after: None, follow: true };
-        self.surroundings.may_ask(&now, &body).await?;
-        self.user = Some(now);
+        self.user = recheck(self.peer, before, &body, &self.surroundings).await?;
         Ok(())
     }
 }
 
 fn may_change_rights(event: &Event) -> bool {
     MAY_CHANGE_RIGHTS.contains(&event.kind.as_str())
-}
-
-/// Whether the system's tables had a user in the group, and have not any more. A process may have the group without them:
-/// then the kernel has let it in, and they say nothing.
-fn left_group(before: &User, now: &User) -> bool {
-    let is_in = |user: &User| user.groups.iter().any(|group| group == GROUP);
-    is_in(before) && !is_in(now)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_who_was_in_the_group_can_leave_it() {
-        let user = |groups: &[&str]| User {
-            name: "joe".to_owned(),
-            groups: groups.iter().map(|group| (*group).to_owned()).collect(),
-        };
-        assert!(left_group(&user(&["joe", GROUP]), &user(&["joe"])));
-        assert!(!left_group(&user(&["joe"]), &user(&["joe"])));
-        assert!(!left_group(&user(&[GROUP]), &user(&[GROUP, "joe"])));
-    }
 }

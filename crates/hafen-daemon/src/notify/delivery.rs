@@ -9,6 +9,7 @@ use hafen_cib::Cib;
 use hafen_operations::alerts::{Mail, Message, Target, Tls, Transport, Webhook, configured};
 
 use super::{mail, payload, program};
+use crate::alerts::{network_user, user};
 
 const TIME_LIMIT: Duration = Duration::from_secs(30);
 /// Less than that, so that curl says what it waited for.
@@ -19,7 +20,7 @@ const SENDMAIL: &str = "/usr/sbin/sendmail";
 /// takes the place of standard output.
 const PAYLOAD: &str = "/proc/self/fd/1";
 
-/// Delivers a message, and blocks for up to 30 s. Root does it as `hacluster`, or as `nobody` if there is no such user.
+/// Delivers a message, and blocks for up to 30 s.
 ///
 /// # Errors
 /// The cause in one line, without secrets.
@@ -42,9 +43,9 @@ pub(crate) fn deliver_for_peer(cib: &Cib, name: &str, message: &Message) -> Resu
 }
 
 /// Runs a program that must succeed, and returns its standard error. `remedy` is for a program that is missing.
-fn run(command: Command, input: &str, remedy: &str) -> Result<String, String> {
+fn run(command: Command, user: Option<(u32, u32)>, input: &str, remedy: &str) -> Result<String, String> {
     let name = command.get_program().to_string_lossy().into_owned();
-    match program::run(command, input, TIME_LIMIT) {
+    match program::run(command, user, input, TIME_LIMIT) {
         Ok((status, said)) if status.success() => Ok(said),
         Ok((_, said)) if said.starts_with("curl: ") => {
             Err(said.lines().next().unwrap_or_default().to_owned())
@@ -67,7 +68,17 @@ fn run_command(path: &str, message: &Message) -> Result<(), String> {
         command
             .env(format!("HAFEN_ALERT_{}", field.to_uppercase()), json[field].as_str().unwrap_or_default());
     }
-    run(command, &format!("{json}\n"), "install it, and its interpreter, on every host").map(drop)
+    run(command, user(), &format!("{json}\n"), "install it, and its interpreter, on every host").map(drop)
+}
+
+/// The user that runs curl. A target whose CA file only `hacluster` can read must keep working.
+fn curl_user(ca_file: Option<&str>) -> Option<(u32, u32)> {
+    let is_readable = |path| {
+        let mut test = program::command("test");
+        test.args(["-r", path]);
+        run(test, network_user(), "", "").is_ok()
+    };
+    if ca_file.is_none_or(is_readable) { network_user() } else { user() }
 }
 
 fn curl(options: &[(&str, &str)], payload: &str) -> Result<String, String> {
@@ -80,7 +91,8 @@ fn curl(options: &[(&str, &str)], payload: &str) -> Result<String, String> {
     let mut command = program::command("curl");
     command.args(["-q", "--config", "-"]);
     command.stdout(program::memory_file(payload).map_err(|error| error.to_string())?);
-    run(command, &config, "install it with `apt install curl`")
+    let ca_file = options.iter().find(|(name, _)| *name == "cacert");
+    run(command, curl_user(ca_file.map(|(_, path)| *path)), &config, "install it with `apt install curl`")
 }
 
 fn post(hook: &Webhook, message: &Message) -> Result<(), String> {
@@ -112,7 +124,7 @@ fn send_mail(settings: &Mail, message: &Message) -> Result<(), String> {
         let mut command = program::command(settings.sendmail.as_deref().unwrap_or(SENDMAIL));
         command.arg("-i").args(settings.from.iter().flat_map(|from| ["-f", from.as_str()]));
         command.arg("--").args(&settings.to);
-        return run(command, &text, "install a mail server such as postfix, or use --smtp").map(drop);
+        return run(command, user(), &text, "install a mail server such as postfix, or use --smtp").map(drop);
     };
     // The path of the URL is the name for EHLO.
     let url = format!("{}/{host}", smtp.url());

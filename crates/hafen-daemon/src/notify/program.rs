@@ -29,11 +29,16 @@ pub(super) fn memory_file(text: &str) -> io::Result<File> {
     Ok(file)
 }
 
-/// Runs a command with this standard input. Returns its status and its standard error.
-pub(super) fn run(mut command: Command, input: &str, limit: Duration) -> io::Result<(ExitStatus, String)> {
+/// Runs a command as this user and group, with this standard input. Returns its status and its standard error.
+pub(super) fn run(
+    mut command: Command,
+    user: Option<(u32, u32)>,
+    input: &str,
+    limit: Duration,
+) -> io::Result<(ExitStatus, String)> {
     let (mut reader, writer) = io::pipe()?;
     rustix::io::ioctl_fionbio(&reader, true)?;
-    if let Some((uid, gid)) = crate::alerts::user() {
+    if let Some((uid, gid)) = user {
         // Scripts open /dev/stderr.
         std::os::unix::fs::fchown(&writer, Some(uid), Some(gid))?;
         command.uid(uid).gid(gid);
@@ -69,7 +74,7 @@ mod tests {
     fn script(text: &str, limit: Duration) -> io::Result<(ExitStatus, String)> {
         let mut shell = command("sh");
         shell.args(["-c", text]);
-        run(shell, "input", limit)
+        run(shell, crate::alerts::user(), "input", limit)
     }
 
     #[test]

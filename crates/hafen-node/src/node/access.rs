@@ -3,8 +3,9 @@
 //! coordinator.
 
 use hafen_cib::acl::{self, Access, Denied, Permissions, Rights, User};
-use hafen_cib::{Cib, Document, Element};
-use hafen_protocol::client::{AttributeMode, AttributeReport, Edit, Failure, Reply, Request, StatusReport};
+use hafen_cib::views::Resource;
+use hafen_cib::{Cib, Element};
+use hafen_protocol::client::{AttributeReport, Failure, Reply, Request, StatusReport, UserRight};
 
 use hafen_protocol::message::{Requester, WantedChange};
 
@@ -18,47 +19,42 @@ impl Node {
     ///
     /// What the user may not do.
     pub fn permits(&self, user: &User, body: &Request) -> Result<(), Failure> {
-        if !acl::applies(self.replica.cib(), user) {
+        let right = body.required().user;
+        if matches!(right, UserRight::Filtered | UserRight::Change) || !acl::applies(self.replica.cib(), user)
+        {
             return Ok(());
         }
         let live = self.live_cib();
         let judge = Judge::new(user, &live);
-        match body {
-            Request::Status
-            | Request::Cib { .. }
-            | Request::Change { .. }
-            | Request::Settled
-            | Request::WhoAmI
-            | Request::QueryAttribute { .. } => Ok(()),
-            Request::Cleanup { resource, host, .. } => judge.history("clean up", resource, host.as_deref()),
-            Request::Fail { resource, host } => judge.history("fail", resource, Some(host)),
-            Request::Shutdown => judge.host(Some(&self.identity.uname)),
-            Request::Fence { host, .. }
-            | Request::ConfirmOff { host, .. }
-            | Request::ProceedWithout { host, .. } => judge.host(Some(host)),
-            Request::Acknowledge { .. } => judge.host(None),
-            Request::FenceDrill { host, real: true } => judge.host(host.as_deref()),
-            Request::FenceDrill { real: false, .. } | Request::FenceHistory { .. } => judge.status(),
-            // Whoever sits there may do to the machine whatever its configuration could.
-            Request::Console { resource, .. } => {
-                let granted = live.document().by_id(resource).is_some_and(|element| judge.writes(element));
+        match right {
+            UserRight::Filtered | UserRight::Change => Ok(()),
+            UserRight::ReadStatus => judge.status(),
+            UserRight::ReadAll => judge.everything(),
+            UserRight::CleanUp(resource, _)
+                if judge.rights.is_operator() && judge.sees_resource(resource) =>
+            {
+                Ok(())
+            }
+            UserRight::CleanUp(resource, host) => judge.history("clean up", resource, host),
+            UserRight::Fail(resource, host) => judge.history("fail", resource, Some(host)),
+            UserRight::Console(resource) => {
+                let element = live.resource(resource).map(Resource::element);
+                let granted = element.is_some_and(|one| judge.writes(one) || judge.rights.operates(one));
                 judge.need(granted, &format!("use the consoles of {resource}"))
             }
-            Request::Hypervisor { .. } => {
+            UserRight::Attribute { name: hafen_scheduler::SHUTDOWN_ALL, .. } => judge.host(None),
+            UserRight::Attribute { host, name, value, delays } => {
+                judge.attribute(host.unwrap_or(&self.identity.uname), name, value)?;
+                let mut delayed =
+                    live.node_states().filter(|_| delays).filter_map(|state| state.attribute("uname"));
+                delayed.try_for_each(|node| judge.attribute(node, name, value))
+            }
+            UserRight::Host(host) => judge.host(host),
+            UserRight::ThisHost => judge.host(Some(&self.identity.uname)),
+            UserRight::Administrator => {
                 judge.need(judge.rights.writes_resources(&live), "manage the hosts' guests and disks")
             }
-            Request::SetAttribute { name, .. } if name == hafen_scheduler::SHUTDOWN_ALL => judge.host(None),
-            Request::SetAttribute { host, name, value, dampen_ms, mode } => {
-                let value = value.as_deref().filter(|_| *mode != AttributeMode::Dampening);
-                judge.attribute(host.as_ref().unwrap_or(&self.identity.uname), name, value)?;
-                // A delay holds for the attribute of all nodes.
-                let delayed = live.node_states().filter(|_| dampen_ms.is_some());
-                delayed
-                    .filter_map(|state| state.attribute("uname"))
-                    .try_for_each(|node| judge.attribute(node, name, value))
-            }
-            Request::TransitionInput { .. } | Request::Events { .. } | Request::Changes => judge.everything(),
-            Request::As { .. } => Err(refusal(user, "take the rights of another user")),
+            UserRight::Root => Err(refusal(user, "take the rights of another user")),
         }
     }
 
@@ -76,7 +72,11 @@ impl Node {
             }
             body if !acl::applies(self.replica.cib(), &user) => self.client_asks(request, body),
             Request::Cib { status } => {
-                let cib = if status { self.client_cib() } else { self.replica.cib().clone() };
+                let mut cib = if status { self.client_cib() } else { self.replica.cib().clone() };
+                let rights = Permissions::of(cib.document(), &user).on(cib.document());
+                if !rights.writes_resources(&cib) {
+                    hafen_vm::secrets::mask(cib.document_mut(), |pair| rights.reads_secret(pair));
+                }
                 let view = acl::workable_view(cib.document(), &user);
                 let reply = match view {
                     Some(view) => Reply::Xml { xml: view.to_xml() },
@@ -120,27 +120,11 @@ fn stamp_author(body: &mut Request, user: &str) {
     }
 }
 
-/// Edits of one who sees a part of the configuration only: the digest of what a patchset leads to is one of that part.
-pub(super) fn of_a_part(edits: &[Edit]) -> Vec<Edit> {
-    let of_a_part = |edit: &Edit| match edit {
-        Edit::Patch { xml } => match Document::parse(xml) {
-            Ok(mut patchset) => {
-                let root = patchset.root().node();
-                for name in ["digest", "tree-digest"] {
-                    patchset.remove_attribute(root, name);
-                }
-                Edit::Patch { xml: patchset.to_xml() }
-            }
-            Err(_) => edit.clone(),
-        },
-        _ => edit.clone(),
-    };
-    edits.iter().map(of_a_part).collect()
-}
-
 /// What a change of the configuration is refused with.
 pub(super) fn refused(denied: &Denied) -> Failure {
-    refusal_of(denied.to_string())
+    let mut failure = refusal_of(denied.summary());
+    failure.mend += &format!(", or the right to {} {}", denied.act, denied.place);
+    failure
 }
 
 fn refusal(user: &User, what: &str) -> Failure {
@@ -148,8 +132,7 @@ fn refusal(user: &User, what: &str) -> Failure {
 }
 
 fn refusal_of(message: String) -> Failure {
-    let mend =
-        "who administers the cluster may grant it in the section `acls` of the configuration".to_owned();
+    let mend = "An administrator can grant a role with `hafen user add`".to_owned();
     Failure { kind: "permission".to_owned(), message, mend }
 }
 
@@ -175,6 +158,12 @@ impl<'a> Judge<'a> {
 
     fn reads(&self, element: Element<'_>) -> bool {
         self.rights.access(element) >= Access::Readable
+    }
+
+    /// Whether the user may read a resource, which may be named by an instance.
+    fn sees_resource(&self, id: &str) -> bool {
+        let sees = |id: &str| self.live.document().by_id(id).is_some_and(|element| self.reads(element));
+        sees(id) || id.split_once(':').is_some_and(|(id, _)| sees(id))
     }
 
     fn everything(&self) -> Result<(), Failure> {
@@ -210,7 +199,11 @@ impl<'a> Judge<'a> {
             .filter(|element| element.name() == "lrm_resource" && element.id() == Some(resource))
             .collect();
         let granted = match histories.as_slice() {
-            [] => self.live.document().by_id(resource).is_none_or(|resource| self.writes(resource)),
+            // The name of an instance, or of a resource that was deleted, may still have fail counts.
+            [] => {
+                let configured = self.live.resource(resource.split(':').next().unwrap_or(resource));
+                configured.map(Resource::element).or(self.live.status()).is_some_and(|one| self.writes(one))
+            }
             histories => histories.iter().all(|history| self.writes(*history)),
         };
         self.need(granted, &format!("{what} {resource}"))
@@ -245,10 +238,7 @@ impl<'a> Judge<'a> {
     /// A report without what the user may not see.
     fn report(&self, mut report: StatusReport) -> StatusReport {
         let document = self.live.document();
-        let sees_id = |id: &str| document.by_id(id).is_some_and(|element| self.reads(element));
-        report.resources.retain(|resource| {
-            sees_id(&resource.id) || resource.id.split_once(':').is_some_and(|(id, _)| sees_id(id))
-        });
+        report.resources.retain(|resource| self.sees_resource(&resource.id));
         for host in &mut report.hosts {
             let permanent = self.live.nodes().into_iter().flat_map(Element::children);
             let permanent = permanent.filter(|node| node.attribute("uname") == Some(host.name.as_str()));
@@ -271,6 +261,9 @@ impl<'a> Judge<'a> {
             report.protection.clear();
             report.alarms.clear();
             report.advice.clear();
+            // Otherwise the cluster would look healthy.
+            let name = &self.user.name;
+            report.warnings.push(format!("{name} may not read everything, so resources and failures may be missing here. The role viewer shows all"));
         }
         report
     }

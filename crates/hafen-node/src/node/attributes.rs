@@ -19,6 +19,9 @@ const REMOTE_BYTES_MAXIMUM: usize = 256 << 10;
 /// What an entry counts for beside its name and value.
 const ENTRY_BYTES: usize = 64;
 const DELAY_MS_MAXIMUM: u64 = 24 * 3_600_000;
+/// The status names values that wait longer than this, up to a number.
+const REPORTED_DELAY_MS: u64 = 60_000;
+const REPORTED_MAXIMUM: usize = 10;
 
 /// However often it changes, a value waits no longer than so many times its time.
 const DAMPING_ROUNDS_MAXIMUM: u64 = 5;
@@ -65,6 +68,24 @@ impl Node {
             let last = began.saturating_add(wait_ms.saturating_mul(DAMPING_ROUNDS_MAXIMUM));
             *due = now_ms.saturating_add(wait_ms).min(last);
         }
+    }
+
+    /// Names the values that wait for long. Their author would otherwise see no effect, and no reason.
+    pub(super) fn delay_warnings(&self) -> Vec<String> {
+        let waiting = self
+            .replica
+            .places()
+            .flat_map(|place| place.status.damped.iter().map(move |one| (place.name, one)));
+        waiting
+            .filter(|(_, (_, damped))| damped.wait_ms > REPORTED_DELAY_MS)
+            .take(REPORTED_MAXIMUM)
+            .map(|(node, (name, damped))| {
+                format!(
+                    "the new value of {name} on {node} is delayed by {} s (attrd_updater --delay)",
+                    damped.wait_ms / 1000
+                )
+            })
+            .collect()
     }
 
     /// When the coordinator must be woken.

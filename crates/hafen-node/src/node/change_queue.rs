@@ -182,11 +182,12 @@ impl Node {
         let merged = restricted.is_none().then(|| self.merged(&before, &asking.edits)).flatten();
         let next = match (merged, restricted) {
             (Some(merged), _) => merged,
-            (None, Some(_)) => client::edited(&before, &access::of_a_part(&asking.edits))?,
+            (None, Some(_)) => client::edited(&before, &client::without_digests(&asking.edits))?,
             (None, None) => client::edited(&before, &asking.edits)?,
         };
         edits::refuse_second_starts(&next, &asking.edits, self.now.epoch_seconds())?;
         let mut next = super::without_status(next);
+        edits::refuse_masks(&before, &next)?;
         if let Some(user) = restricted {
             acl::allowed(&before, &next, user).map_err(|denied| access::refused(&denied))?;
         }

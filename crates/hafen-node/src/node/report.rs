@@ -266,7 +266,8 @@ impl Node {
                 if history::is_active(history) {
                     hosts.push(place.name.to_owned());
                 }
-                if let Some(order) = history.pending.values().next() {
+                // Nobody knows how an operation on a lost host has ended.
+                if let Some(order) = history.pending.values().next().filter(|_| !self.is_lost(place.name)) {
                     doing = Some(order.task.clone());
                 }
                 if let Some(record) = history::told_failure(history) {
@@ -353,6 +354,7 @@ impl Node {
         lines.extend(self.refusal_lines());
         lines.extend(self.blocked_stop_warnings());
         lines.extend(self.copy_warnings());
+        lines.extend(self.delay_warnings());
         if has_remote_nodes(self.replica.cib()) || !self.replica.closed.is_empty() {
             lines.extend(left_alone(live, self.now.epoch_seconds()));
         }

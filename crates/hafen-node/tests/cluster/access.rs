@@ -1,6 +1,8 @@
 //! Users whom access control lists restrict.
 
+use hafen_cib::Cib;
 use hafen_cib::acl::User;
+use hafen_cib::acl::roles::{self, Grantee, Role};
 use hafen_node::api::Input;
 use hafen_protocol::HostId;
 use hafen_protocol::client::{AttributeMode, Edit, Reply, Request};
@@ -71,7 +73,11 @@ fn a_user_reads_what_the_lists_permit() {
     let almighty = ask(&mut world, &user("hacluster", "x"), Request::Cib { status: false });
     assert!(matches!(almighty, Reply::Xml { xml } if xml.contains("geheim")));
     let Reply::Status(report) = ask(&mut world, &user("bob", "ops"), Request::Status) else { panic!() };
-    assert!(report.resources.is_empty() && report.warnings.is_empty(), "{report:?}");
+    assert!(
+        report.resources.is_empty()
+            && matches!(&report.warnings[..], [only] if only.starts_with("bob may not read")),
+        "{report:?}"
+    );
     let events = Request::Events { after: None, follow: false };
     assert!(world.node(1).permits(&user("ann", "x"), &events).is_err());
     assert!(world.node(1).permits(&user("root", "x"), &events).is_ok());
@@ -85,9 +91,9 @@ fn a_user_changes_what_the_lists_permit() {
     assert!(world.node(3).replica().cib().property_boolean("maintenance-mode"));
     assert!(world.story().contains("ann: a test"), "who asked is on record:\n{}", world.story());
     let told = refused(&mut world, &ann, property("no-quorum-policy", "ignore"));
-    assert!(told.starts_with("ann may not create /cib/configuration/crm_config"), "{told}");
+    assert!(told.starts_with("ann may not change the options"), "{told}");
     let told = refused(&mut world, &ann, property("enable-acl", "false"));
-    assert!(told.starts_with("ann may not change") && told.ends_with("nvpair[@id='o1']"), "{told}");
+    assert!(told.starts_with("ann may not change"), "{told}");
     refused(&mut world, &bob, property("maintenance-mode", "false"));
     let seen = ask(&mut world, &ann, Request::Cib { status: false });
     let Reply::Xml { xml } = seen else { panic!("{seen:?}") };
@@ -98,7 +104,7 @@ fn a_user_changes_what_the_lists_permit() {
         origin: String::new(),
         written: None,
     };
-    assert!(refused(&mut world, &ann, whole).ends_with("nvpair[@id='vm1-p']"));
+    assert!(refused(&mut world, &ann, whole).ends_with("change vm1"));
     // The lists count from the moment that they are enabled, and until they are not.
     let off = world.ask(2, property("enable-acl", "false"));
     world.until("an answer", |world| world.replies.contains_key(&off));
@@ -110,7 +116,7 @@ fn what_is_no_change_of_the_configuration_needs_rights_too() {
     let mut world = cluster();
     let (ann, operator) = (user("ann", "x"), user("bob", "ops"));
     assert_eq!(ask(&mut world, &ann, attribute("ok")), Reply::Done { note: None });
-    assert!(refused(&mut world, &ann, attribute("other")).starts_with("ann may not create /cib/status"));
+    assert!(refused(&mut world, &ann, attribute("other")).starts_with("ann may not change host2"));
     assert_eq!(ask(&mut world, &operator, attribute("other")), Reply::Done { note: None });
     let seen = |world: &mut World, user: &User| {
         let all = Request::QueryAttribute { name: None, host: None };
@@ -172,4 +178,85 @@ fn a_request_that_changes_no_value_needs_the_right_to_the_attribute() {
         refused(&mut world, &user(name, "x"), deletion.clone());
     }
     assert_eq!(ask(&mut world, &user("ann", "x"), delay("ok")), Reply::Done { note: None });
+    ask(&mut world, &user("ann", "x"), attribute("ok"));
+    let Reply::Status(report) = ask(&mut world, &user("root", "x"), Request::Status) else { panic!() };
+    assert!(report.warnings.concat().contains("ok on host2 is delayed by 600 s"), "{report:?}");
+}
+
+const RIGHTS: &str = include_str!("../../../hafen-protocol/tests/rights.txt");
+
+/// A cluster whose users are named after the columns of [`RIGHTS`].
+fn with_ready_roles() -> World {
+    let more = r#"<primitive id="vm2" class="ocf" provider="test" type="vm"/><primitive id="pdu" class="stonith" type="null"/></resources>"#;
+    let mut cib = Cib::parse(&GUARDED.replace("</resources>", more)).unwrap();
+    for (name, granted) in [
+        ("v", vec![Role::Viewer]),
+        ("1", vec![Role::Viewer, Role::OperatorOf("vm1".into())]),
+        ("o", vec![Role::Operator]),
+        ("a", vec![Role::Administrator]),
+    ] {
+        roles::set(&mut cib, &Grantee { is_group: false, name: name.into() }, &granted);
+    }
+    let mut world = World::new(3, &cib.to_xml());
+    world.until("a cluster", |world| settled(world, 1));
+    world
+}
+
+#[test]
+fn every_request_is_played_in_every_role() {
+    // Serde's message lists all kinds of request.
+    let unknown = serde_json::from_str::<Request>(r#"{"request":""}"#).unwrap_err().to_string();
+    let kinds: Vec<&str> = unknown.split('`').skip(3).step_by(2).collect();
+    assert!(kinds.contains(&"status"), "{unknown}");
+    for kind in kinds {
+        assert!(RIGHTS.contains(&format!(r#" {{"request":"{kind}""#)), "rights.txt has no row for {kind}");
+    }
+    let mut world = with_ready_roles();
+    for (who, json) in
+        RIGHTS.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once(' '))
+    {
+        for name in ["n", "v", "1", "o", "a"] {
+            let (user, request) = (user(name, "x"), serde_json::from_str(json).unwrap());
+            match request {
+                _ if !who.contains(name) => {
+                    assert!(refused(&mut world, &user, request).starts_with(name), "{json}")
+                }
+                Request::Change { .. } | Request::Cib { .. } => {
+                    let reply = ask(&mut with_ready_roles(), &user, request);
+                    assert!(!matches!(reply, Reply::Failed(_)), "{name}: {json}: {reply:?}");
+                }
+                _ => assert_eq!(world.node(2).permits(&user, &request), Ok(()), "{name}: {json}"),
+            }
+        }
+    }
+}
+
+#[test]
+fn only_administrators_read_secrets_and_no_mask_is_stored() {
+    let mut world = with_ready_roles();
+    let mut read = |name| match ask(&mut world, &user(name, "x"), Request::Cib { status: true }) {
+        Reply::Xml { xml } => xml,
+        other => panic!("{other:?}"),
+    };
+    assert_eq!(["v", "1", "o", "a"].map(|name| read(name).contains("geheim")), [false, false, false, true]);
+    let masked = read("v");
+    assert_eq!(
+        hafen_scheduler::schedule(&Cib::parse(&masked).unwrap(), 0).actions.len(),
+        0,
+        "a mask is no change"
+    );
+    let mut load = |xml: String| {
+        let edits = vec![Edit::ReplaceAll { xml }];
+        ask(
+            &mut world,
+            &user("a", "x"),
+            Request::Change { edits, without_quorum: false, origin: String::new(), written: None },
+        )
+    };
+    assert!(
+        matches!(load(masked.replace("vm1-p", "other")), Reply::Failed(failure) if failure.message.contains("`passwd` of vm1"))
+    );
+    assert!(matches!(load(masked.replace("vm2", "vm3")), Reply::Done { .. }));
+    let stored = world.node(1).replica().cib().to_xml();
+    assert!(stored.contains("vm3") && stored.contains("geheim"), "{stored}");
 }

@@ -40,6 +40,7 @@ fn own_host() -> Result<Host, String> {
 
 pub(super) fn answer(inquiry: Inquiry) -> Result<Value, String> {
     match inquiry {
+        Inquiry::Accounts => json(Ok(hafen_setup::accounts::clients())),
         Inquiry::Events => {
             told(daemon()?.events(None, false).and_then(Iterator::collect::<Result<Vec<Event>, _>>))
         }

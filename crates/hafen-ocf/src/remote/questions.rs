@@ -7,8 +7,9 @@ use hafen_cib::views::{Resource, ResourceKind};
 use hafen_cib::{Cib, Element, PatchError, Patchset, catalogue, options};
 use hafen_client::{Client, ClientError, SOCKET_PATH, SOCKET_VARIABLE};
 use hafen_protocol::HostId;
-use hafen_protocol::client::{Edit, Failure, Reply, Request};
+use hafen_protocol::client::{Edit, Failure, NodeRight, Reply, Request, without_digests};
 use hafen_scheduler::bundles;
+use hafen_vm::secrets::masked_cib;
 
 /// How long the host's daemon may take to answer the node.
 const DAEMON_TIMEOUT: Duration = Duration::from_secs(15);
@@ -34,6 +35,7 @@ pub(super) fn reply(node: &str, request: Request) -> Reply {
         Ok(Ok(Ok(Reply::Host { cluster, .. }))) => {
             Reply::Host { name: node.to_owned(), id: HostId::of_remote(node).0, cluster }
         }
+        Ok(Ok(Ok(Reply::Xml { xml }))) => Reply::Xml { xml: masked_cib(&xml).unwrap_or_default() },
         Ok(Ok(Ok(reply))) => reply,
         Ok(Err(Refusal::Denied)) => failure(
             "denied",
@@ -55,6 +57,11 @@ fn permitted(
     mut request: Request,
     configuration: impl FnOnce() -> Option<Cib>,
 ) -> Result<Request, Refusal> {
+    match request.required().node {
+        NodeRight::Read => return Ok(request),
+        NodeRight::Denied => return Err(Refusal::Denied),
+        NodeRight::OwnAttributes => {}
+    }
     let bundled = || {
         configuration().and_then(|cib| Some((bundles::primitive_on(&cib, node)?, cib))).ok_or(Refusal::Denied)
     };
@@ -73,6 +80,7 @@ fn permitted(
         Request::Change { edits, without_quorum: false, origin, .. } => {
             // No colon: `hafen config undo` would take the change for a user's.
             *origin = format!("the container {node}");
+            *edits = without_digests(edits);
             let [Edit::Patch { xml }] = &edits[..] else { return Err(Refusal::Denied) };
             let (primitive, before) = bundled()?;
             let mut after = before.clone();
@@ -86,11 +94,6 @@ fn permitted(
                 }
             }
         }
-        Request::Status
-        | Request::Cib { .. }
-        | Request::QueryAttribute { .. }
-        | Request::FenceHistory { .. }
-        | Request::WhoAmI => true,
         _ => false,
     };
     if is_permitted { Ok(request) } else { Err(Refusal::Denied) }
@@ -146,7 +149,10 @@ impl Names {
 fn without_attributes_of(names: &Names, mut cib: Cib) -> String {
     let is_own = |pair: &Element<'_>| {
         let is_plain = |name| names.contains(name) && !has_controls(name, pair.attribute("value"));
-        pair.name() == "nvpair" && pair.attribute("name").is_some_and(is_plain)
+        // A reference would show the value of any other pair, also of a secret.
+        pair.name() == "nvpair"
+            && pair.attribute("id-ref").is_none()
+            && pair.attribute("name").is_some_and(is_plain)
     };
     let sections = ["crm_config", "nodes"].into_iter().filter_map(|name| cib.section(name));
     let is_set = |set: &Element<'_>| matches!(set.name(), "cluster_property_set" | "instance_attributes");
@@ -190,7 +196,7 @@ mod tests {
         let after = CIB.replace(old, new).replace(r#" epoch="1""#, r#" epoch="2""#);
         let xml = Patchset::diff(&Cib::parse(CIB).unwrap(), &Cib::parse(&after).unwrap()).to_xml_compact();
         Request::Change {
-            edits: vec![Edit::Patch { xml }],
+            edits: without_digests(&[Edit::Patch { xml }]),
             without_quorum: false,
             origin: "the container box-0".into(),
             written: None,
@@ -202,6 +208,24 @@ mod tests {
             r#"<cluster_property_set id="s"><nvpair id="p" name="{name}" value="x"/></cluster_property_set>"#
         );
         change("<crm_config/>", &format!("<crm_config>{set}</crm_config>"))
+    }
+
+    #[test]
+    fn every_request_is_played_by_a_remote_node_and_a_container() {
+        let rows = include_str!("../../../hafen-protocol/tests/rights.txt")
+            .lines()
+            .filter(|line| !line.starts_with('#'));
+        for (who, json) in rows.filter_map(|line| line.split_once(' ')) {
+            for (column, node) in [('r', "far"), ('c', "box-0")] {
+                assert_eq!(
+                    ask(node, serde_json::from_str(json).unwrap()).is_ok(),
+                    who.contains(column),
+                    "{node}: {json}"
+                );
+            }
+        }
+        let reference = r#"uname="host1"><instance_attributes id="s"><nvpair id-ref="other" name="db-x"/></instance_attributes></node>"#;
+        assert_eq!(ask("box-0", change(r#"uname="host1"/>"#, reference)), Err(Refusal::Denied));
     }
 
     #[test]

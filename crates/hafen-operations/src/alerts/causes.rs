@@ -283,9 +283,8 @@ impl<'a> Scene<'a> {
         // Of two hosts, the survivor's own fence device has no place left. That is no outage.
         let idle = self.picture.idle().filter(|(one, _)| !is_fence_device(one));
         let mut down: BTreeSet<&String> = idle.map(|(one, _)| &one.id).collect();
-        if host.state == "unclean" {
-            down.extend(self.picture.lost_with(name).filter(is_single).map(|one| &one.id));
-        }
+        let lost = self.picture.lost_with(name).filter(|_| host.state == "unclean");
+        let unknown: Vec<&String> = lost.filter(is_single).map(|one| &one.id).collect();
         let mut restarted = Vec::new();
         for one in self.picture.resources.iter().filter(|one| ran.contains(&one.history)).filter(is_single) {
             if self.is_down(&one.name) {
@@ -294,7 +293,12 @@ impl<'a> Scene<'a> {
                 restarted.push(format!("{} on {}", one.id, names(&one.hosts)));
             }
         }
+        down.retain(|id| !unknown.contains(id));
         let mut outcome = String::new();
+        if !unknown.is_empty() {
+            outcome += &format!("; {} may still run there", counted(unknown.len()));
+            details.push(format!("Unknown until {name} is fenced: {}", names(&unknown)));
+        }
         if !restarted.is_empty() {
             outcome += &format!("; {} restarted", counted(restarted.len()));
             details.push(format!("Restarted: {}", names(&restarted)));
@@ -319,7 +323,11 @@ impl<'a> Scene<'a> {
         let step = fix
             .unwrap_or_else(|| format!("check {name} and its network, then start it. It rejoins by itself"));
         details.push(format!("Next step: {step}"));
-        firing(is_stuck || !down.is_empty(), format!("{name} is lost{state}{outcome}"), details)
+        firing(
+            is_stuck || !down.is_empty() || !unknown.is_empty(),
+            format!("{name} is lost{state}{outcome}"),
+            details,
+        )
     }
 
     fn resource(&self, name: &str, signal: Option<&Signal>) -> Alert {
@@ -354,6 +362,9 @@ mod tests {
         let picture = with_lost_node();
         let scene = Scene::of(&picture);
         assert_eq!(Vec::from_iter(scene.causes(&Ledger::default()).into_keys()), ["host-lost/far"]);
-        assert_eq!(scene.describe("host-lost/far", None).summary, "far is lost; 1 resource down");
+        assert_eq!(
+            scene.describe("host-lost/far", None).summary,
+            "far is lost; 1 resource may still run there"
+        );
     }
 }

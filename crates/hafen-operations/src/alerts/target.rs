@@ -3,6 +3,7 @@
 //! A target is an `<alert>` with the meta attribute `hafen-type`. It selects only a node attribute that nothing sets, so it never
 //! fires as a Pacemaker-style alert. The names of secret values begin with `password`, which all tools mask.
 
+use hafen_cib::secrets::MASK;
 use hafen_cib::values::parse_boolean;
 use hafen_cib::views::Pairs;
 use hafen_cib::xml::is_name;
@@ -215,6 +216,7 @@ impl Transport {
                 let via = mail.smtp.as_ref().map_or_else(|| "sendmail".to_owned(), Smtp::url);
                 format!("{} via {via}", mail.to.join(", "))
             }
+            Self::Webhook(hook) if hook.url == MASK => MASK.to_owned(),
             Self::Webhook(hook) => {
                 let (scheme, server) = hook.origin().unwrap_or_default();
                 format!("{scheme}://{server}/******")
@@ -259,6 +261,7 @@ impl Transport {
     pub fn check(&self) -> Result<(), String> {
         match self {
             Self::Mail(mail) => mail.check()?,
+            Self::Webhook(hook) if hook.url == MASK => {}
             Self::Webhook(hook) => hook.check()?,
             Self::Command(path) => check_path(path)?,
         }

@@ -13,7 +13,26 @@ use super::{Edit, Failure};
 pub fn edited(cib: &Cib, edits: &[Edit]) -> Result<Cib, Failure> {
     let mut after = cib.clone();
     edits.iter().try_for_each(|edit| apply_one(&mut after, edit))?;
+    // The file may have been saved by somebody who may not read secrets.
+    if edits.iter().any(|edit| matches!(edit, Edit::ReplaceAll { .. })) {
+        hafen_vm::secrets::restore(cib, &mut after);
+    }
     Ok(after)
+}
+
+/// Adapts edits that were made on a partial or masked copy. The digests in a patchset are those of that copy.
+#[must_use]
+pub fn without_digests(edits: &[Edit]) -> Vec<Edit> {
+    let mut edits = edits.to_vec();
+    for edit in &mut edits {
+        if let Edit::Patch { xml } = edit
+            && let Ok(mut patchset) = Document::parse(xml)
+        {
+            hafen_cib::patchset::remove_digests(&mut patchset);
+            *xml = patchset.to_xml();
+        }
+    }
+    edits
 }
 
 fn apply_one(cib: &mut Cib, edit: &Edit) -> Result<(), Failure> {

@@ -1,6 +1,7 @@
 //! Digests of parameters: what changed since an operation ran.
 
 use hafen_cib::hexadecimal;
+use hafen_cib::secrets::MASK;
 use hafen_cib::xml::Element;
 use md5::{Digest, Md5};
 
@@ -102,7 +103,8 @@ impl<'a> Cluster<'a> {
             let timeout_ms = self.operation_timeout_ms(resource, record.task, record.interval_ms);
             parameters.insert("CRM_meta_timeout".into(), timeout_ms.to_string());
         }
-        let same = parameters_digest(parameters) == known;
+        // A reader who may not see the secrets gets no digest, and cannot change these parameters.
+        let same = known == MASK || parameters_digest(parameters) == known;
         parameters.remove("CRM_meta_timeout");
         match (same, never_reloads) {
             (true, _) => Verdict::Same,

@@ -38,7 +38,7 @@ pub fn collect(host: &Host, drill: bool, tell: &mut dyn FnMut(&str)) -> Situatio
         own: host.name.clone(),
         facts: facts::gather(host),
         peer_port: host.peer_port,
-        client_users: super::rights::client_users(&host.paths),
+        access: super::rights::Access::of(host),
         now: clock::wall_seconds(),
         ..Situation::default()
     };
@@ -64,6 +64,8 @@ pub fn collect(host: &Host, drill: bool, tell: &mut dyn FnMut(&str)) -> Situatio
         ask_all(host, &conf, others, &mut situation);
     }
     let mut nodes = conf.nodes();
+    situation.has_removal_notice =
+        crate::offer::pending(&host.paths).is_some_and(|offer| !offer.lists(conf.node(&host.name).as_ref()));
     situation.conf = Some(conf);
     if situation.was_removed() {
         return situation;

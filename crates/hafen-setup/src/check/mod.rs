@@ -181,8 +181,10 @@ pub struct Situation {
     pub daemon: Option<DaemonView>,
     /// The configuration with its status.
     pub cib: Option<Cib>,
-    /// The users that this host's `/etc/group` lists in `haclient`.
-    pub client_users: Vec<String>,
+    /// Whether a member has sent a corosync.conf that no longer lists this host.
+    pub has_removal_notice: bool,
+    /// The users and former hosts with access to the cluster.
+    pub access: rights::Access,
     /// What the hosts say about libvirt and Xen.
     pub machines: Survey,
     /// How the hosts differ from the site file; none where there is none.
@@ -205,7 +207,7 @@ impl Situation {
     fn was_removed(&self) -> bool {
         let strange =
             |answer: &Answer| matches!(answer, Answer::Silent { what, .. } if what.contains(NOT_LISTED));
-        self.others.values().any(strange) && self.known().len() == 1
+        self.has_removal_notice || self.others.values().any(strange) && self.known().len() == 1
     }
 }
 
@@ -294,7 +296,7 @@ fn site(situation: &Situation, lines: &mut Lines) {
 fn protected(situation: &Situation, lines: &mut Lines) {
     let Some(cib) = &situation.cib else { return };
     patterns::judge(cib, lines);
-    rights::judge(cib, &situation.client_users, lines);
+    rights::judge(cib, &situation.access, lines);
     let gaps = protection(cib, situation.now);
     let unwatched = unwatched(cib);
     if let Some(first) = unwatched.first() {
@@ -310,6 +312,12 @@ fn protected(situation: &Situation, lines: &mut Lines) {
     for gap in gaps {
         let level = if gap.extent == Extent::Off { Level::Error } else { Level::Warning };
         lines.add(Topic::Protection, level, gap.what, gap.fix);
+    }
+    let mut ended = cib.clone();
+    ended.set_property("maintenance-mode", "false");
+    let preview = || Some(hafen_scheduler::preview(cib, &ended, situation.now));
+    for what in hafen_operations::fencings_after_maintenance(cib, &ended, preview) {
+        lines.warning(Topic::Protection, what, "Bring it back first");
     }
 }
 

@@ -77,6 +77,19 @@ impl Credentials {
         Ok(Self { folder: folder.to_owned(), authority, other_authority, host, key, id })
     }
 
+    /// The same host under another CA, with a key that is not stored.
+    pub(crate) fn under(self, authority: &pki::Authority, name: &str) -> Result<Self, SetupError> {
+        let key = pki::HostKey::generate()?;
+        let host = authority.sign(&key.request(name)?, name, self.id)?;
+        Ok(Self {
+            authority: pki::certificate(authority.certificate_pem().as_bytes(), pki::CA_FILE)?,
+            other_authority: None,
+            host: pki::certificate(host.as_bytes(), pki::HOST_FILE)?,
+            key: pki::private_key(key.key_pem().as_bytes(), pki::HOST_KEY_FILE)?,
+            ..self
+        })
+    }
+
     /// This host's number.
     pub fn id(&self) -> u32 {
         self.id

@@ -3,11 +3,12 @@
 use std::fs::File;
 use std::io;
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::FileTypeExt;
+use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 
 use rustix::fs::{Mode, OFlags};
+use rustix::mount::MountFlags;
 
 use crate::Paths;
 
@@ -18,6 +19,22 @@ pub(super) const SOCKET_FILE: &str = "calls.sock";
 /// The shared folder, on the machine that runs the container.
 pub fn folder_outside(paths: &Paths, node: &str) -> PathBuf {
     paths.run_dir().join("bundles").join(node.replace('/', "_"))
+}
+
+/// Makes the shared folder a small file system of its own. A container that fills `/run` would keep all resources of its host from starting.
+///
+/// # Errors
+/// It cannot be mounted.
+pub fn limit_folder(paths: &Paths, node: &str) -> io::Result<()> {
+    let folder = folder_outside(paths, node);
+    hafen_sys::closed_folder(&folder)?;
+    // A mount would hide the socket of a container that an older release has started.
+    if folder.metadata()?.dev() != folder.join("..").metadata()?.dev() || folder.read_dir()?.next().is_some()
+    {
+        return Ok(());
+    }
+    let flags = MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
+    Ok(rustix::mount::mount("tmpfs", &folder, "tmpfs", flags, c"size=1m,nr_inodes=64,mode=755")?)
 }
 
 /// Connects to the daemon in a container of this machine. The container owns the folder, so a link there is not followed.

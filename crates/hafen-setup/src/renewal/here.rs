@@ -93,12 +93,13 @@ pub(crate) fn state(host: &Host) -> Result<RenewalState, SetupError> {
     })
 }
 
-/// Nobody joins while the authority is being renewed: a new host would miss a step.
+/// Nobody joins while the authority or Corosync's key is being renewed: a new host would miss a step.
 ///
 /// # Errors
 /// When it is.
 pub(crate) fn must_not_run(host: &Host) -> Result<(), SetupError> {
-    if Renewal::load(&host.pki_dir()?)?.is_none() {
+    let has_staged_key = host.corosync_conf().is_ok_and(|conf| super::corosync::staged(&conf).is_some());
+    if Renewal::load(&host.pki_dir()?)?.is_none() && !has_staged_key {
         return Ok(());
     }
     Err(SetupError::unreachable(
@@ -121,6 +122,7 @@ pub(crate) fn step(host: &Host, step: &RenewalStep) -> Result<(), SetupError> {
         RenewalStep::Use { authority } => {
             let Some(mut renewal) = expected(host, &folder, authority)? else { return Ok(()) };
             if !renewal.in_use {
+                super::former::retire(host, &Authority::load(&folder)?)?;
                 renewal.in_use = true;
                 renewal.save(&folder)?;
             }

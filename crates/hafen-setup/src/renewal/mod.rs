@@ -7,6 +7,8 @@
 //! A step begins when all hosts have done the one before: hosts that are one step apart know each other. Killed anywhere, the
 //! next run completes it. It then renews once more, since a host that was removed meanwhile may hold the new key.
 
+pub mod corosync;
+pub(crate) mod former;
 mod here;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -40,12 +40,19 @@ pub enum Act {
     Offer,
     /// Call your copy current, although the other host is gone.
     Force,
+    /// Use this secret for the volume that is created next under this name.
+    Authenticate(String),
     /// Make your half of a volume, with so many MiB and this minor number.
     Create(u64, u16),
     /// Make room in it for so many MiB.
     Extend(u64),
     /// Delete it.
     Remove,
+}
+
+/// A random secret for a new resource. DRBD takes fewer than 64 characters.
+pub fn new_secret() -> Result<String, SetupError> {
+    Ok(disk::sha256_hex(&disk::random::<32>()?)[..48].to_owned())
 }
 
 fn run(words: &[&str]) -> Result<String, SetupError> {
@@ -171,6 +178,7 @@ pub(super) fn answer(host: &Host, name: &str, act: &Act) -> Result<(), SetupErro
             let forced = run(&["primary", "--force", name]).and_then(|_| run(&["secondary", name]));
             disk::remove(&forced_mark(name)).and(forced.map(drop))
         }
+        Act::Authenticate(secret) => disk::write_whole(&pool::secret_file(name), secret.as_bytes(), 0o600),
         Act::Create(..) | Act::Extend(_) | Act::Remove => pool::answer(host, name, act),
     }
 }

@@ -24,7 +24,7 @@ fn write(host: &Host, change: &FileChange) -> Result<(), SetupError> {
         let kept = disk::write_whole(&host.paths.replaced_dir().join(name), &old, 0o600);
         kept.or_else(|error| if change.overwrites { Err(error) } else { Ok(()) })?;
     }
-    let mode = if change.is_secret {
+    let mode = if change.is_private() {
         0o600
     } else {
         path.metadata().map_or(0o644, |file| file.permissions().mode() & 0o777)

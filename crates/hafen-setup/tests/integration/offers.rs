@@ -204,3 +204,24 @@ fn a_refusal_counts_only_from_a_host_that_has_accepted_this_one_before() {
     ring(&stage, 3, "3");
     assert_eq!(check(&stage, 3), Place::Removed);
 }
+
+#[test]
+fn a_removed_host_learns_of_it_after_a_renewal_also_from_a_later_member() {
+    let mut stage = missed_join(4);
+    stage.close(1);
+    start(&mut stage, 4, 6, &[3, 4]);
+    install(&stage, 3, 6, &[3, 4]);
+    for _ in 0..2 {
+        renewal::renew(stage.host(3), &BTreeSet::new()).unwrap();
+    }
+    // As if host4 had joined after the renewals.
+    let retired = |stage: &Stage, host| stage.host(host).paths.at("/etc/hafen/pki/retired-authorities.json");
+    disk::remove(&retired(&stage, 4)).unwrap();
+    send(&stage, 3);
+    stage.close(3);
+    stage.open(1);
+    assert_eq!(check(&stage, 1), Place::Alone);
+    send(&stage, 4);
+    assert_eq!(check(&stage, 1), Place::Removed);
+    assert!(!retired(&stage, 1).exists(), "it gets no later key");
+}

@@ -127,6 +127,7 @@ fn interface(section: &mut Section<'_>, named: &Named<'_>, number: u64) -> Inter
     if own.contains(&"ports") {
         one.below = section.words("ports").into_iter().filter(|port| port != "none").collect();
     }
+    let mut known = std::collections::BTreeSet::new();
     for pattern in section.words("address") {
         let address = numbered(&pattern, number).ok_or_else(|| format!("'{pattern}' is not a pattern"));
         match address.and_then(|text| text.parse::<Cidr>()) {
@@ -138,7 +139,7 @@ fn interface(section: &mut Section<'_>, named: &Named<'_>, number: u64) -> Inter
                     "Choose another one",
                 );
             }
-            Ok(cidr) => one.add_address(cidr),
+            Ok(cidr) => one.addresses.extend(known.insert(cidr).then_some(cidr)),
             Err(why) => section.wrong("address", why, "Write it like \"10.0.0.{n}/24\""),
         }
     }

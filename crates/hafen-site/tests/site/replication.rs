@@ -272,7 +272,15 @@ fn a_vm_migrates_away_from_a_failed_disk_and_never_to_one() {
 #[test]
 fn drbd_9_has_its_fencing_in_the_section_net() {
     let [old, new] = [8, 9].map(|version| {
-        drbd::resource("r", 1, &drbd::Mirror::default(), &|_| String::new(), drbd::Guard::Hafen, version)
+        drbd::resource(
+            "r",
+            1,
+            &drbd::Mirror::default(),
+            &|_| String::new(),
+            drbd::Guard::Hafen,
+            version,
+            None,
+        )
     });
     has(old, "disk {\n        fencing resource-and-stonith;");
     has(&new, "protocol C;\n        fencing resource-and-stonith;\n    }");
@@ -318,4 +326,37 @@ fn lvm_is_kept_off_the_disks_of_guests() {
         r#"global_filter = [ "r|^/dev/drbd1$|", "r|^/dev/disk/by-id/wwn-1$|" ]"#,
     );
     assert!(plan(&site, &hosts).works.iter().all(|(stage, ..)| *stage != Stage::Pools));
+}
+
+#[test]
+fn only_a_new_lun_gets_a_drbd_secret_and_keeps_it() {
+    let applied = |hosts: &mut Vec<Facts>, secret: Option<&str>| {
+        let mut site = read(SAN).expect("sound");
+        site.new_drbd_secret = secret.map(str::to_owned);
+        apply(&plan(&site, hosts), hosts);
+        Vec::from_iter(
+            hosts
+                .iter()
+                .filter_map(|facts| drbd::secret_in(&facts.files[&drbd::path("vms")]).map(str::to_owned)),
+        )
+    };
+    let mut hosts = with_disks(&Content::Empty);
+    assert_eq!(applied(&mut hosts, Some("rowan")), ["rowan"; 2]);
+    let after = hosts[1].files.remove(&drbd::path("vms"));
+    assert_eq!(applied(&mut hosts, Some("sloe")), ["rowan"; 2], "a replaced host gets that of its peer");
+    let change = hafen_site::FileChange {
+        path: String::new(),
+        before: None,
+        after,
+        is_secret: false,
+        overwrites: false,
+    };
+    assert!(change.is_private() && change.diff().contains("shared-secret \"******\""));
+    let mut older = with_disks(&Content::Empty);
+    assert!(applied(&mut older, None).is_empty() && applied(&mut older, Some("sloe")).is_empty());
+}
+
+#[test]
+fn a_finding_quotes_no_control_character() {
+    has(read(&format!("{SAN}\"a\\u001b[2J\" = 1")).expect_err("an unknown key"), "a\\u{1b}[2J");
 }

@@ -6,6 +6,7 @@ use hafen_agents::{AgentClass, AgentName, AgentPaths, Agents, FenceFamily, FindE
 use hafen_cib::fence_options::name_of_today;
 use hafen_cib::metadata::{AgentMetadata, Parameter};
 use hafen_cib::options::fencing_parameter;
+use hafen_cib::secrets::{MASK, is_secret};
 use hafen_cib::values::parse_duration_ms;
 use hafen_cib::{Cib, Element};
 use hafen_ocf::systemd;
@@ -31,6 +32,7 @@ pub(super) fn check(before: &Cib, after: &Cib, found: &mut Findings) {
     let mut known: BTreeMap<String, Option<AgentMetadata>> = BTreeMap::new();
     let of_before: BTreeSet<String> =
         resources(before).filter_map(|one| agent_of(before, one.id()?).ok()).collect();
+    let owners = [before, after].map(owners);
     for resource in resources(after) {
         let Some(id) = resource.id() else { continue };
         let old = primitive(before, id);
@@ -52,10 +54,30 @@ pub(super) fn check(before: &Cib, after: &Cib, found: &mut Findings) {
             said(id, &agent, found)
         });
         let Some(metadata) = metadata else { continue };
-        let of = |cib, element| Resource { id, cib, element, agent: &agent, metadata }.check();
+        let of =
+            |cib, owners, element| Resource { id, cib, owners, element, agent: &agent, metadata }.check();
         let known = old.filter(|_| agent_of(before, id).is_ok_and(|old| old == name));
-        found.extend_with_new(of(after, resource), &known.map(|old| of(before, old)).unwrap_or_default());
+        found.extend_with_new(
+            of(after, &owners[1], resource),
+            &known.map(|old| of(before, &owners[0], old)).unwrap_or_default(),
+        );
     }
+}
+
+/// The resources that have a parameter's value, by agent, name and value.
+type Owners<'a> = BTreeMap<([Option<&'a str>; 3], (&'a str, &'a str)), Vec<&'a str>>;
+
+fn agent_parts(resource: Element<'_>) -> [Option<&str>; 3] {
+    ["class", "provider", "type"].map(|part| resource.attribute(part))
+}
+
+fn owners(cib: &Cib) -> Owners<'_> {
+    let mut all = Owners::new();
+    for resource in resources(cib) {
+        pairs(resource)
+            .for_each(|pair| all.entry((agent_parts(resource), pair)).or_default().extend(resource.id()));
+    }
+    all
 }
 
 /// All primitives and templates.
@@ -153,6 +175,7 @@ fn missing(id: &str, agent: &AgentName, installed: &[AgentName], place: &str) ->
 struct Resource<'a> {
     id: &'a str,
     cib: &'a Cib,
+    owners: &'a Owners<'a>,
     element: Element<'a>,
     agent: &'a AgentName,
     metadata: &'a AgentMetadata,
@@ -286,15 +309,10 @@ impl Resource<'_> {
             if !self.metadata.parameter(name).is_some_and(|parameter| parameter.unique) {
                 continue;
             }
-            let has_it = |other: &Element<'_>| pairs(*other).any(|pair| pair == (name, value));
-            let is_alike = |other: &Element<'_>| {
-                ["class", "provider", "type"]
-                    .iter()
-                    .all(|part| other.attribute(part) == self.element.attribute(part))
-            };
-            let mut others = resources(self.cib).filter(|other| other.id() != Some(self.id));
-            if let Some(other) = others.find(|other| is_alike(other) && has_it(other)) {
-                let other = other.id().unwrap_or_default();
+            let mut owners =
+                self.owners.get(&(agent_parts(self.element), (name, value))).into_iter().flatten();
+            if let Some(other) = owners.find(|other| **other != self.id) {
+                let value = if is_secret(name) { MASK } else { value };
                 found.warnings.push(format!("warning: {} and {other} both have {name}={value}", self.id));
             }
         }

@@ -1,16 +1,13 @@
 //! Unreadable values whose parsers `hafen-cib` does not have: those of rules, and packed files.
 
-use std::io::{self, Read};
-
-use hafen_cib::{Cib, Element};
+use hafen_cib::{Cib, Element, checks};
 use hafen_domain::Guest;
 use hafen_scheduler::date;
 
-/// Limit of how much of the site file is unpacked for the check.
-const UNPACKED_BYTES_MAXIMUM: u64 = 1 << 20;
+const NO_DATE: &str = "is not a date; write one such as 2026-12-31 18:00:00";
 
-/// The VM definitions and the site file, if they are damaged.
-pub(super) fn errors(cib: &Cib) -> Vec<String> {
+/// The VM definitions, dates and site file that cannot be read at all.
+pub(crate) fn errors(cib: &Cib) -> Vec<String> {
     let mut all = Vec::new();
     for vm in cib.primitives() {
         let id = vm.id();
@@ -20,32 +17,44 @@ pub(super) fn errors(cib: &Cib) -> Vec<String> {
             all.push(format!("error: {id}: `definition` cannot be read. `hafen vm edit {id}` changes it"));
         }
     }
-    if cib.property("site-file").is_some_and(|packed| !can_unpack(packed)) {
+    all.extend(
+        problems(cib)
+            .filter(|(_, problem)| *problem == NO_DATE)
+            .map(|(what, problem)| format!("error: {what} {problem}")),
+    );
+    if hafen_site::Site::stored(cib).is_err() {
         all.push("error: the property `site-file` cannot be read. `hafen site apply` sets it".to_owned());
     }
     all
 }
 
-fn can_unpack(packed: &str) -> bool {
-    hafen_vm::unpack(packed)
-        .is_ok_and(|text| io::copy(&mut text.take(UNPACKED_BYTES_MAXIMUM), &mut io::sink()).is_ok())
-}
-
-/// The dates, ranges and numbers that are not read as they are written.
-pub(crate) fn warnings(cib: &Cib) -> Vec<String> {
-    let mut all = Vec::new();
-    for element in cib.configuration().into_iter().flat_map(Element::descendants) {
-        for (name, value) in element.attributes() {
+/// The dates, ranges and numbers that are not read as they are written, each with its problem.
+fn problems(cib: &Cib) -> impl Iterator<Item = (String, &'static str)> {
+    cib.configuration().into_iter().flat_map(Element::descendants).flat_map(|element| {
+        element.attributes().filter_map(move |(name, value)| {
             let is_pair = element.name() == "nvpair" && name == "value";
             let name = if is_pair { element.attribute("name").unwrap_or(name) } else { name };
-            if let Some(problem) = problem(element, name, value) {
-                all.push(format!(
-                    "warning: {}: `{name}={value}` {problem}",
-                    element.id().unwrap_or_default()
-                ));
-            }
-        }
-    }
+            let problem = problem(element, name, value)?;
+            Some((format!("{}: `{name}={value}`", element.id().unwrap_or_default()), problem))
+        })
+    })
+}
+
+/// All values that are not read as they are written, for `hafen check`.
+pub fn misread_values(cib: &Cib) -> Vec<String> {
+    let of_options =
+        checks::check_fallbacks(cib).into_iter().map(|one| format!("{}; {}", one.problem, one.mend));
+    problems(cib)
+        .map(|(what, problem)| format!("{what} {problem}"))
+        .chain(checks::wrong_values(cib))
+        .chain(of_options)
+        .collect()
+}
+
+/// The problems that are no errors.
+pub(crate) fn warnings(cib: &Cib) -> Vec<String> {
+    let lesser = problems(cib).filter(|(_, problem)| *problem != NO_DATE);
+    let mut all: Vec<String> = lesser.map(|(what, problem)| format!("warning: {what} {problem}")).collect();
     for one in cib.primitives().filter(|one| (one.provider(), one.agent_type()) == ("hafen", "replicas")) {
         if let Some(rate) = one.instance_attribute("sync_rate").filter(|rate| rate.parse::<u64>().is_err()) {
             all.push(format!("warning: {}: `sync_rate={rate}` is ignored; write a whole number", one.id()));
@@ -77,7 +86,7 @@ fn problem(element: Element<'_>, name: &str, value: &str) -> Option<&'static str
 
 fn date_problem(text: &str) -> Option<&'static str> {
     if date::parse(text, 0).is_none() {
-        return Some("is not a date; write one such as 2026-12-31 18:00:00");
+        return Some(NO_DATE);
     }
     let clock = text.split([' ', 'T']).nth(1)?;
     let (_, offset) = clock.split_once(['+', '-'])?;
@@ -121,7 +130,7 @@ mod tests {
             ("duration hours", "2", "1.5"),
             ("expression type=\"number\" value", "1.5", "4G"),
         ] {
-            let count = |value: &str| warnings(&cib(&format!(r#"<{start}="{value}" id="x"/>"#))).len();
+            let count = |value: &str| misread_values(&cib(&format!(r#"<{start}="{value}" id="x"/>"#))).len();
             assert_eq!([good, bad].map(count), [0, 1], "{start}");
         }
     }
@@ -137,7 +146,7 @@ mod tests {
     fn damaged_packed_values_are_errors() {
         let count = |agent: &str| errors(&resource(agent, "meta_attributes", "definition", "x")).len();
         assert_eq!(["libvirt", "xen", "qemu"].map(count), [1, 1, 0]);
-        let packed = hafen_vm::pack("a site");
+        let packed = hafen_vm::pack("[hosts]\nhost1 = 1\n");
         for (value, count) in [(packed.as_str(), 0), (&packed[..16], 1), ("x", 1)] {
             let mut cib = Cib::new();
             cib.set_property("site-file", value);

@@ -66,7 +66,7 @@ pub(crate) fn follows_a_removal_and_a_renewal() -> Option<()> {
     stand.runs_on("host1", 1);
     let kept = keep_certificate(&stand, "host2");
     stand.run("host3", "for name in hafen corosync; do $(cat /etc/hafen/service-command) stop $name; done");
-    until("host3 is removed", || stand.said("host1", "hafen remove host3").ends_with("exit 0"));
+    until("host3 is removed", || stand.said("host1", "hafen remove host3 --keep-keys").ends_with("exit 0"));
     assert!(gets_in(&stand, "host2", kept) && !gets_in(&stand, "host3", ""));
     stand.run("host1", "hafen pki renew");
     assert!(gets_in(&stand, "host2", "") && !gets_in(&stand, "host2", kept));

@@ -136,6 +136,8 @@ fn a_promotable_service_in_containers_outlives_its_process_its_container_and_its
     let place = Place::new();
     let (lab, _lease) = up(&place, bare(3));
     let stand = Stand::new(&lab, &place, 3, 3);
+    // The agent then makes its changes on a masked copy of the configuration.
+    does(&lab, "host1", "hafen crm_attribute -t rsc_defaults -n password -v rowan");
     stand.configure(BUNDLE);
     let first = stand.promotions("host1", 1).remove(0);
     stand.both_answer("host1");
@@ -145,6 +147,10 @@ fn a_promotable_service_in_containers_outlives_its_process_its_container_and_its
     assert!(does(&lab, "host2", "hafen explain box").contains("db:0 runs"));
     assert!(does(&lab, "host2", "hafen budget box-1").contains("stop of box-podman-1"));
     assert!(!does(&lab, "host2", "hafen capacity").contains("box-0"));
+
+    let size =
+        does(&lab, &first, &format!("podman exec {} df -k /run/hafen-bundle", stand.containers(&first)));
+    assert!(size.contains(" 1024 "), "it cannot fill the host's /run: {size}");
 
     // The service dies, and nobody but the container's first process is there to reap it.
     let container = stand.containers(&first);

@@ -48,6 +48,9 @@ fn changes_that_would_cost_a_host_or_a_vm_are_refused() {
     for words in ["configure property maintenance-mode=false", "maintenance off", "cluster maintenance off"] {
         refused(&format!("hafen crm {words}"), "would fence host3");
     }
+    refused("hafen check", "would fence host3");
+    run("hafen crm_attribute -t op_defaults -n timeout -v 2.5m");
+    refused("hafen check", "2.5m");
 
     // The coordinator does not reach the receiver of the alert about that fencing.
     let coordinator = lab
@@ -64,4 +67,24 @@ fn changes_that_would_cost_a_host_or_a_vm_are_refused() {
     until("the other host delivers", || {
         http.accepted().iter().any(|(_, message)| message["sender"].as_str() == coordinator.as_deref())
     });
+}
+
+#[test]
+fn a_second_link_is_refused_while_the_dlm_runs() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, bare(1));
+    let run = |command: &str| does(&lab, "host1", command);
+    // A stand-in for the DLM, on the host's own /usr.
+    run(
+        "findmnt -t overlay /usr && cd /usr/lib/ocf/resource.d/pacemaker && cp --remove-destination Dummy controld",
+    );
+    run("hafen init --name web --bind 10.77.0.0/24");
+    run(
+        "hafen crm_attribute -n stonith-enabled -v false && hafen crm -w configure primitive dlm ocf:pacemaker:controld",
+    );
+    refuses(&lab, "host1", "hafen link add 10.77.1.0/24", &["the DLM runs over TCP"]);
+    run("hafen crm -w resource stop dlm && hafen link add 10.77.1.0/24");
 }

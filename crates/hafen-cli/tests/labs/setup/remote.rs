@@ -126,6 +126,10 @@ fn a_remote_node_runs_a_service_once_whatever_dies() {
     assert!(does(&lab, "host2", "attrd_updater -Q -n serves -N host4").contains(r#"value="host4""#));
     assert!(does(&lab, "host2", "crm_mon -1").contains("RemoteOnline: [ host4 ]"));
     refuses(&lab, "host4", "crm_attribute -n maintenance-mode -v true", &["may only read"]);
+    does(&lab, "host1", "hafen alert add --no-test webhook http://127.0.0.1:9/rowan");
+    let seen = does(&lab, "host4", "cibadmin -Q -o alerts");
+    assert!(seen.contains("******") && !seen.contains("rowan"), "{seen}");
+    does(&lab, "host1", "hafen alert remove webhook");
     refuses(&lab, "host4", "attrd_updater -n '#kind' -U cluster", &[]);
     does(&lab, "host4", "attrd_updater -n master-db -Y -d 3600");
     does(&lab, "host1", "attrd_updater -n master-db -U 10");

@@ -57,11 +57,22 @@ impl Pool {
             .collect()
     }
 
-    fn write(&self, volume: &Volume, minor: u16) -> Result<(), SetupError> {
+    fn write(&self, volume: &Volume, minor: u16, secret: Option<&str>) -> Result<(), SetupError> {
         let disk = |_: &str| format!("/dev/{}", self.backing(volume));
-        let text =
-            drbd::resource(&volume.resource(), minor, &self.mirror, &disk, Guard::Hafen, super::version());
-        disk::write_whole(drbd::path(&volume.resource()).as_ref(), text.as_bytes(), 0o644)
+        let text = drbd::resource(
+            &volume.resource(),
+            minor,
+            &self.mirror,
+            &disk,
+            Guard::Hafen,
+            super::version(),
+            secret,
+        );
+        disk::write_whole(
+            drbd::path(&volume.resource()).as_ref(),
+            text.as_bytes(),
+            if secret.is_some() { 0o600 } else { 0o644 },
+        )
     }
 
     fn backing(&self, volume: &Volume) -> String {
@@ -75,7 +86,7 @@ impl Pool {
         for volume in self.resources().iter().filter_map(|name| Volume::of_resource(name)) {
             let name = volume.resource();
             let up = minor(&name)
-                .map(|minor| self.write(&volume, minor))
+                .map(|minor| self.write(&volume, minor, drbd::secret_in(&text(drbd::path(&name)))))
                 .transpose()
                 .and_then(|_| lvm(&["lvchange", "-ay", &self.backing(&volume)]));
             if let Err(error) = up.and_then(|_| run(&["adjust", &name])) {
@@ -115,6 +126,11 @@ fn minor(name: &str) -> Option<u16> {
     text(drbd::path(name))
         .lines()
         .find_map(|line| line.trim().strip_prefix("device minor ")?.strip_suffix(';')?.parse().ok())
+}
+
+/// Holds the secret of a volume until it is created.
+pub(super) fn secret_file(name: &str) -> PathBuf {
+    Path::new("/run/hafen/drbd-secrets").join(name)
 }
 
 fn shared_mark(name: &str) -> PathBuf {
@@ -248,6 +264,12 @@ impl Volume {
             .find(|minor| taken.split_whitespace().all(|one| one.parse() != Ok(*minor)));
         let act =
             Act::Create(mib, free.ok_or_else(|| SetupError::state("DRBD has no free minor number", ""))?);
+        // A host of an older release refuses the secret. The volume then has none.
+        let secret = Act::Authenticate(super::new_secret()?);
+        match order(&host, peer, &name, secret.clone()) {
+            Ok(_) => super::answer(&host, &name, &secret)?,
+            Err(_) => disk::remove(&secret_file(&name))?,
+        }
         order(&host, peer, &name, act.clone())?;
         let made = answer(&host, &name, &act).and_then(|()| {
             match awaited(&name, |one| one.peer_disk == "Inconsistent")?.is_connected() {
@@ -311,6 +333,8 @@ pub(super) fn answer(host: &Host, name: &str, act: &Act) -> Result<(), SetupErro
     let size = |mib: u64| format!("{}m", mib + (mib >> 15) + 1);
     match *act {
         Act::Create(mib, minor) => {
+            let secret = disk::read_text_optional(&secret_file(name))?;
+            disk::remove(&secret_file(name))?;
             lvm(&[
                 "lvcreate",
                 "--yes",
@@ -325,7 +349,7 @@ pub(super) fn answer(host: &Host, name: &str, act: &Act) -> Result<(), SetupErro
                 &pool.group,
             ])?;
             let made = zero(&backing, 0)
-                .and_then(|()| pool.write(&volume, minor))
+                .and_then(|()| pool.write(&volume, minor, secret.as_deref()))
                 .and_then(|()| run(&["create-md", "--force", name]))
                 .and_then(|_| run(&["up", name]));
             made.map(drop).inspect_err(|_| drop(answer(host, name, &Act::Remove)))

@@ -1,0 +1,84 @@
+//! The keys that a removed host knew, and the CA for browsers.
+
+use hafen_lab::Lab;
+
+use super::{bare, does, kill_and_complete, refuses, said, set_up, settled, settled_on, until};
+use crate::support::{Place, can_hold_a_lab, shell, up};
+
+const STOP: &str = "/usr/bin/lab-service stop hafen && /usr/bin/lab-service stop corosync";
+const START: &str = "/usr/bin/lab-service start corosync && /usr/bin/lab-service start hafen";
+
+fn ring(lab: &Lab) -> String {
+    does(lab, "host1", "corosync-quorumtool -s | grep 'Ring ID'")
+}
+
+fn keys(lab: &Lab, host: &str) -> [String; 2] {
+    ["/etc/corosync/authkey*", "/etc/hafen/pki/ca-key.pem"]
+        .map(|path| does(lab, host, &format!("sha256sum {path}")))
+}
+
+#[test]
+fn a_removal_renews_all_keys_and_keeps_the_ring() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, bare(3));
+    set_up(&lab, 3);
+    does(&lab, "host3", STOP);
+    until("host3 is off", || shell(&lab, "host1", "hafen status").contains("host3     offline"));
+    let (old, before) = (keys(&lab, "host3"), ring(&lab));
+    let removed = does(&lab, "host1", "hafen remove host3");
+    assert!(removed.contains("Corosync has a new key"), "{removed}");
+    let new = keys(&lab, "host1");
+    assert!(new[0] != old[0] && new[1] != old[1] && new == keys(&lab, "host2"), "{new:?}");
+    assert!(!said(&lab, "host2", "hafen check").contains("former hosts"));
+
+    does(&lab, "host3", START);
+    until("host3 learns of its removal", || said(&lab, "host3", "hafen status").contains("was removed"));
+    refuses(&lab, "host3", "hafen check", &["was removed"]);
+    refuses(&lab, "host3", "hafen files", &["of another authority"]);
+    assert_eq!(ring(&lab), before);
+
+    // A host that starts from its files joins, so the ring really uses the new key.
+    does(&lab, "host2", &format!("{STOP} && {START}"));
+    settled_on(&lab, &["host1", "host2"]);
+
+    does(&lab, "host1", "hafen pki browser-ca >/run/browser.pem");
+    for (name, is_trusted) in [("DNS:host2", true), ("DNS:bank.example", false), ("IP:192.0.2.1", false)] {
+        let signed = format!(
+            "openssl req -x509 -newkey ed25519 -nodes -keyout /dev/null -subj /CN=x -addext subjectAltName={name} \
+             -CA /etc/hafen/pki/ca.pem -CAkey /etc/hafen/pki/ca-key.pem | openssl verify -CAfile /run/browser.pem"
+        );
+        let verdict = said(&lab, "host1", &signed);
+        assert!(
+            verdict.contains(if is_trusted { "stdin: OK" } else { "permitted subtree violation" }),
+            "{name}: {verdict}"
+        );
+    }
+}
+
+#[test]
+fn full_a_key_renewal_that_is_killed_anywhere_keeps_the_ring() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, bare(3));
+    set_up(&lab, 3);
+    let (before, began) = (ring(&lab), std::time::Instant::now());
+    does(&lab, "host1", "hafen pki renew");
+    let whole_ms = began.elapsed().as_millis() as u64;
+    for part in 1..20 {
+        kill_and_complete(&lab, "host1", "hafen pki renew", &[whole_ms * part / 20]);
+        // A change that was only prepared keeps others waiting for a minute.
+        for host in ["host1", "host2", "host3"] {
+            does(&lab, host, "touch -c -d '-2 minutes' /etc/corosync/corosync.conf?*");
+        }
+        let renewed = does(&lab, "host2", "hafen pki renew");
+        assert!(renewed.contains("Corosync has a new key"), "{renewed}");
+        assert_eq!((ring(&lab), keys(&lab, "host1")), (before.clone(), keys(&lab, "host3")));
+    }
+    does(&lab, "host3", &format!("{STOP} && {START}"));
+    settled(&lab, 3);
+}

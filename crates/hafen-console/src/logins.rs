@@ -1,0 +1,96 @@
+//! The guard's record of log-ins. It holds a user's [ticket](hafen_sys::tickets) no longer than a session can last, whatever the server asks.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Instant;
+
+use hafen_sys::tickets::{self, Ticket};
+
+use crate::guard::{Question, Verdict};
+use crate::moves;
+use crate::sessions::AGE_MAXIMUM;
+
+struct Login {
+    _ticket: Ticket,
+    /// The verdict on the password. It changes with the account.
+    verdict: Verdict,
+    began: Instant,
+    /// When the server last had the account checked, which it does while there is a session.
+    checked: Instant,
+}
+
+pub(crate) struct Logins {
+    folder: PathBuf,
+    /// By user and address.
+    all: BTreeMap<(String, String), Login>,
+}
+
+impl Logins {
+    pub(crate) fn new(folder: PathBuf) -> Self {
+        Self { folder, all: BTreeMap::new() }
+    }
+
+    /// Records a verdict, and returns the one for the server. Only a right password issues a ticket.
+    pub(crate) fn record(&mut self, question: &Question, verdict: Verdict, now: Instant) -> Verdict {
+        let key = (question.user.clone(), question.address.clone());
+        if question.password.is_none() {
+            match self.all.get_mut(&key) {
+                Some(login) if login.verdict == verdict || matches!(verdict, Verdict::Unknown(_)) => {
+                    login.checked = now
+                }
+                _ => {
+                    self.all.remove(&key);
+                    return Verdict::Wrong;
+                }
+            }
+        } else if matches!(verdict, Verdict::Welcome(_)) {
+            match tickets::issue(&self.folder, &question.user) {
+                Ok(ticket) => {
+                    self.all.insert(
+                        key,
+                        Login { _ticket: ticket, verdict: verdict.clone(), began: now, checked: now },
+                    );
+                }
+                Err(error) => return Verdict::Unknown(format!("{}: {error}", self.folder.display())),
+            }
+        }
+        verdict
+    }
+
+    /// Ends the tickets of sessions that are over. They last a little longer, so that the server can remove the constraint of a move.
+    pub(crate) fn expire(&mut self, now: Instant) {
+        self.all.retain(|_, login| now < login.checked.min(login.began + AGE_MAXIMUM) + moves::WITHIN);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_ticket_needs_a_password_and_ends_with_the_session() {
+        let (folder, began) = (tempfile::tempdir().unwrap(), Instant::now());
+        let mut logins = Logins::new(folder.path().to_owned());
+        let mut holds = |password: Option<&str>, verdict, now| {
+            let password = password.map(str::to_owned);
+            logins.record(
+                &Question { number: 0, user: "ann".into(), password, address: "::1".into() },
+                verdict,
+                now,
+            );
+            logins.expire(now);
+            tickets::is_held(folder.path(), "ann")
+        };
+        let welcome = || Verdict::welcome("stored");
+        assert!(!holds(None, welcome(), began) && !holds(Some("guess"), Verdict::Wrong, began));
+        assert!(holds(Some("right"), welcome(), began));
+        assert!(holds(Some("guess"), Verdict::Wrong, began), "a stranger logs nobody out");
+        assert!(holds(None, welcome(), began + AGE_MAXIMUM));
+        assert!(!holds(None, welcome(), began + AGE_MAXIMUM + moves::WITHIN));
+        assert!(holds(Some("right"), welcome(), began) && !holds(None, Verdict::welcome("!stored"), began));
+        assert!(
+            holds(Some("right"), welcome(), began)
+                && !holds(Some("guess"), Verdict::Wrong, began + moves::WITHIN)
+        );
+    }
+}

@@ -1,0 +1,138 @@
+//! Whose rights the requests of a connection have, and whether a stream still has them.
+
+use std::path::Path;
+use std::time::Duration;
+
+use hafen_cib::acl::User;
+use hafen_protocol::client::{Failure, Request, UserRight};
+use hafen_sys::tickets;
+
+use super::{GROUP, Surroundings};
+use crate::users::{self, Peer};
+
+/// How long a stream may outlive the right to it.
+pub(super) const RIGHTS_INTERVAL: Duration = Duration::from_secs(15);
+
+/// The process at the other end.
+pub(super) enum Caller {
+    /// Root or `hacluster`, which may act for anybody.
+    Root,
+    /// The web console's server, which may act for users with a ticket. A connection keeps its user, so that a long job outlasts a log-out.
+    Console {
+        acts_for: Option<String>,
+    },
+    User(User),
+}
+
+fn refusal(message: String, hint: &str) -> Failure {
+    Failure { kind: "permission".to_owned(), message, mend: hint.to_owned() }
+}
+
+fn needs_login() -> Failure {
+    refusal("the web console may do this only for a user who has logged in".to_owned(), "Log in again")
+}
+
+impl Caller {
+    pub(super) async fn of(peer: Peer) -> Self {
+        match peer.user().await {
+            None => Self::Root,
+            Some(user) if user.name == tickets::SERVER_USER => Self::Console { acts_for: None },
+            Some(user) => Self::User(user),
+        }
+    }
+
+    /// The user whose rights count if the caller names one. `None` has all rights.
+    async fn acting_as(&mut self, name: &str) -> Result<Option<User>, Failure> {
+        match self {
+            Self::Root => {}
+            // As in Pacemaker, the name is ignored.
+            Self::User(user) => return Ok(Some(user.clone())),
+            Self::Console { acts_for } => {
+                if acts_for.as_deref() != Some(name) && !tickets::is_held(Path::new(tickets::FOLDER), name) {
+                    return Err(needs_login());
+                }
+                *acts_for = Some(name.to_owned());
+            }
+        }
+        Ok(users::named(name).await)
+    }
+
+    /// Checks a request against the table of rights, and returns it with its user.
+    pub(super) async fn admit(
+        &mut self,
+        body: Request,
+        surroundings: &Surroundings,
+    ) -> Result<(Request, Option<User>), Failure> {
+        let (body, user) = match (body, &*self) {
+            (Request::As { user, body }, _) => (*body, self.acting_as(&user).await?),
+            (body, Self::User(user)) => (body, Some(user.clone())),
+            // The server needs these for the log-in page and the metrics.
+            (body, Self::Root) | (body @ (Request::WhoAmI | Request::Status), Self::Console { .. }) => {
+                (body, None)
+            }
+            (_, Self::Console { .. }) => return Err(needs_login()),
+        };
+        if let Some(user) = &user
+            && !matches!(body.required().user, UserRight::Filtered | UserRight::Change)
+        {
+            surroundings.may_ask(user, &body).await?;
+        }
+        Ok((body, user))
+    }
+}
+
+/// Checks that a user could still open a stream, and returns the user with the present groups.
+pub(super) async fn recheck(
+    peer: Peer,
+    before: &User,
+    body: &Request,
+    surroundings: &Surroundings,
+) -> Result<Option<User>, Failure> {
+    let Some(now) = Caller::of(peer).await.acting_as(&before.name).await? else { return Ok(None) };
+    if left_group(before, &now) {
+        return Err(refusal(
+            format!("{} is no longer in the group {GROUP}", now.name),
+            "An administrator of this host can add the user again",
+        ));
+    }
+    surroundings.may_ask(&now, body).await.map(|()| Some(now))
+}
+
+/// Returns when a user has lost the right to a VM's console. A hypervisor session is never cut, since it may be copying a disk.
+pub(super) async fn until_refused(
+    peer: Peer,
+    user: Option<User>,
+    body: &Request,
+    surroundings: &Surroundings,
+) {
+    let (Some(user), Request::Console { .. }) = (user, body) else { return std::future::pending().await };
+    loop {
+        tokio::time::sleep(RIGHTS_INTERVAL).await;
+        if recheck(peer, &user, body, surroundings).await.is_err() {
+            return;
+        }
+    }
+}
+
+/// Whether the system's tables had a user in the group, and have not any more. A process may have the group without them:
+/// then the kernel has let it in, and they say nothing.
+fn left_group(before: &User, now: &User) -> bool {
+    let is_in = |user: &User| user.groups.iter().any(|group| group == GROUP);
+    is_in(before) && !is_in(now)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_who_was_in_the_group_can_leave_it() {
+        let user = |groups: &[&str]| User {
+            name: "joe".to_owned(),
+            groups: groups.iter().map(|group| (*group).to_owned()).collect(),
+        };
+        assert!(left_group(&user(&["joe", GROUP]), &user(&["joe"])));
+        assert!(!left_group(&user(&["joe"]), &user(&["joe"])));
+        assert!(!left_group(&user(&[GROUP]), &user(&[GROUP, "joe"])));
+    }
+}

@@ -1,0 +1,63 @@
+//! Granting roles, and the accounts on the hosts that they apply to.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use hafen_cib::Cib;
+use hafen_cib::acl::roles::{self, Grantee, Role};
+
+use crate::{Cluster, Failure, Inquiry};
+
+/// The members of `haclient` on one host, each with their groups.
+pub type Accounts = BTreeMap<String, Vec<String>>;
+
+/// The accounts of all hosts.
+#[derive(Debug, Default)]
+pub struct HostAccounts {
+    /// By host.
+    pub known: BTreeMap<String, Accounts>,
+    /// The hosts that could not be asked.
+    pub unknown: Vec<String>,
+}
+
+impl HostAccounts {
+    /// The hosts on which a user, or all members of a group, are not in `haclient`.
+    pub fn lacking(&self, grantee: &Grantee) -> Vec<&str> {
+        let lacks = |accounts: &Accounts| !accounts.iter().any(|(name, groups)| grantee.covers(name, groups));
+        self.known.iter().filter(|(_, accounts)| lacks(accounts)).map(|(host, _)| host.as_str()).collect()
+    }
+}
+
+/// The members of `haclient` who have no role.
+pub fn without_role<'a>(cib: &Cib, hosts: &'a HostAccounts) -> BTreeSet<&'a str> {
+    let granted = roles::granted(cib);
+    let accounts = hosts.known.values().flatten();
+    let bare = accounts.filter(|(name, groups)| !granted.keys().any(|one| one.covers(name, groups)));
+    bare.map(|(name, _)| name.as_str()).collect()
+}
+
+/// Gives roles to a user or group, and turns ACLs on. Named VMs add to those granted before, other ready roles are replaced, and custom ones stay.
+pub fn grant(cib: &mut Cib, grantee: &Grantee, wanted: &[Role]) {
+    let is_scoped = wanted.iter().any(|role| matches!(role, Role::OperatorOf(_)));
+    let stays =
+        |role: &Role| matches!(role, Role::Custom(_)) || is_scoped && matches!(role, Role::OperatorOf(_));
+    let kept = roles::granted(cib).remove(grantee).into_iter().flatten().filter(stays);
+    // A preview needs the whole configuration.
+    let all: BTreeSet<Role> =
+        kept.chain(wanted.iter().cloned()).chain(is_scoped.then_some(Role::Viewer)).collect();
+    roles::set(cib, grantee, &Vec::from_iter(all));
+    cib.set_property("enable-acl", "true");
+}
+
+impl Cluster {
+    /// Asks the hosts for their accounts. Only an administrator gets answers.
+    pub fn accounts(&mut self) -> Result<HostAccounts, Failure> {
+        let mut all = HostAccounts::default();
+        for host in self.running()?.status()?.hosts {
+            match host.is_member().then(|| self.inquire(&host.name, Inquiry::Accounts)) {
+                Some(Ok(accounts)) => drop(all.known.insert(host.name, accounts)),
+                _ => all.unknown.push(host.name),
+            }
+        }
+        Ok(all)
+    }
+}

@@ -1,0 +1,102 @@
+//! The table of rights: what each request needs from a user, and from a remote node or container.
+//!
+//! The match has no catch-all arm, so a new request does not compile without a row.
+
+use super::{AttributeMode, Request};
+
+/// What a user needs while ACLs are on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum UserRight<'a> {
+    /// Nothing. The answer has only what the user may read.
+    Filtered,
+    /// Write access to all that the change touches. The coordinator checks it.
+    Change,
+    /// Read access to the status.
+    ReadStatus,
+    /// Read access to everything. Secrets are masked.
+    ReadAll,
+    /// Write access to a resource's history on one host or all, or the role of operator.
+    CleanUp(&'a str, Option<&'a str>),
+    /// Write access to a resource's history on a host.
+    Fail(&'a str, &'a str),
+    /// Write access to a resource, or an operator's role for it.
+    Console(&'a str),
+    /// Write access to a transient attribute.
+    Attribute {
+        /// The node. `None` is this host.
+        host: Option<&'a str>,
+        /// The attribute.
+        name: &'a str,
+        /// The new value, if any.
+        value: Option<&'a str>,
+        /// Whether it sets a delay, which holds for all nodes.
+        delays: bool,
+    },
+    /// Write access to the state of a host, or of all.
+    Host(Option<&'a str>),
+    /// Write access to the state of this host.
+    ThisHost,
+    /// Write access to all resources, which amounts to root on the hosts.
+    Administrator,
+    /// No ACL grants it.
+    Root,
+}
+
+/// What a remote node, guest node or container may do with a request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NodeRight {
+    /// It gets the answer, with secrets masked.
+    Read,
+    /// It may set its own attributes. A container may also set those that are named after its resource.
+    OwnAttributes,
+    /// It is refused.
+    Denied,
+}
+
+/// One row of the table.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Required<'a> {
+    /// For a user, on the socket or through the web console.
+    pub user: UserRight<'a>,
+    /// For a node that is no host.
+    pub node: NodeRight,
+}
+
+impl Request {
+    /// The rights that this request needs.
+    #[must_use]
+    pub fn required(&self) -> Required<'_> {
+        use NodeRight::{Denied, OwnAttributes, Read};
+        let (user, node) = match self {
+            Self::Status | Self::Cib { .. } | Self::QueryAttribute { .. } | Self::WhoAmI => {
+                (UserRight::Filtered, Read)
+            }
+            Self::Settled => (UserRight::Filtered, Denied),
+            Self::FenceHistory { .. } => (UserRight::ReadStatus, Read),
+            Self::FenceDrill { real: false, .. } => (UserRight::ReadStatus, Denied),
+            Self::TransitionInput { .. } | Self::Events { .. } | Self::Changes => {
+                (UserRight::ReadAll, Denied)
+            }
+            Self::Change { .. } => (UserRight::Change, OwnAttributes),
+            Self::SetAttribute { host, name, value, dampen_ms, mode } => {
+                let value = value.as_deref().filter(|_| *mode != AttributeMode::Dampening);
+                (
+                    UserRight::Attribute { host: host.as_deref(), name, value, delays: dampen_ms.is_some() },
+                    OwnAttributes,
+                )
+            }
+            Self::Cleanup { resource, host, .. } => (UserRight::CleanUp(resource, host.as_deref()), Denied),
+            Self::Fail { resource, host } => (UserRight::Fail(resource, host), Denied),
+            Self::Console { resource, .. } => (UserRight::Console(resource), Denied),
+            Self::Shutdown => (UserRight::ThisHost, Denied),
+            Self::Fence { host, .. } | Self::ConfirmOff { host, .. } | Self::ProceedWithout { host, .. } => {
+                (UserRight::Host(Some(host)), Denied)
+            }
+            Self::FenceDrill { host, real: true } => (UserRight::Host(host.as_deref()), Denied),
+            Self::Acknowledge { .. } => (UserRight::Host(None), Denied),
+            Self::Hypervisor { .. } => (UserRight::Administrator, Denied),
+            Self::As { .. } => (UserRight::Root, Denied),
+        };
+        Required { user, node }
+    }
+}
