@@ -6,6 +6,7 @@
   import { cluster } from '../cluster.svelte';
   import { desk } from '../desk.svelte';
   import { GAP, idOf } from '../model/language';
+  import { hasErrors } from '../model/outcome';
   import type { Configuration } from '../model/types';
   import Consequences from '../parts/Consequences.svelte';
   import { Draft, setDraft } from './draft.svelte';
@@ -110,7 +111,11 @@
         </label>
       {/if}
       <div class="buttons adds">
-        <button class="main" disabled={isAdding || cluster.isCutOff} onclick={() => add(false)}>
+        <button
+          class={{ main: !hasErrors(outcome) }}
+          disabled={isAdding || cluster.isCutOff}
+          onclick={() => add(false)}
+        >
           Add to your changes
         </button>
         {#if desk.draft.proposals.length === 0 && !errors.length && (outcome.value?.stopped ?? 0) < 2}

@@ -126,3 +126,13 @@ test('the headline counts machines that are stopped on purpose', () => {
   two.about.headline = 'The machine runs';
   expect(headline(two)).toBe('1 machine runs, 1 is stopped');
 });
+
+test('the headline does not count a resource as down that may still run on a lost host', () => {
+  const one = view({});
+  const wrong = { kind: 'primitive', condition: 'wrong', agent: '', depth: 0, place: 0 } as const;
+  one.about.headline = 'The machine runs';
+  one.resources = { ip: { ...wrong, state: 'Started', hosts: ['host2'] } };
+  expect(headline(one)).toBe('The machine runs');
+  one.resources.web = { ...wrong, state: 'Stopped', hosts: [] };
+  expect(headline(one)).toBe('The machine runs; 1 other resource is down');
+});

@@ -129,10 +129,14 @@ export function onNoHost(view: View): Row[] {
 }
 
 /** The headline of the board. The server's counts only the machines that are meant to run. */
-export function headline({ about, machines, resources }: View): string {
+export function headline(view: View): string {
+  const { about, machines, resources } = view;
+  const lost = lostHosts(view);
   const stopped = Object.values(machines).filter(({ condition }) => condition === 'idle').length;
+  // A resource on a lost host may still run until that host is fenced.
   const down = Object.values(resources).filter(
-    ({ kind, condition }) => kind === 'primitive' && condition === 'wrong',
+    ({ kind, condition, hosts }) =>
+      kind === 'primitive' && condition === 'wrong' && !hosts.some((one) => lost.has(one)),
   ).length;
   const others = down && about.quorate ? `; ${down} other ${down === 1 ? 'resource is' : 'resources are'} down` : '';
   if (!about.headline) return (stopped ? 'All machines are stopped' : 'There are no virtual machines yet') + others;

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { inLine, interrupted, isSafe, place, summary } from './outcome';
+import { hasErrors, inLine, interrupted, isSafe, place, summary } from './outcome';
 import type { Line, Outcome } from './types';
 
 const line = (kind: Line['kind'], subject: string, more: Partial<Line> = {}): Line => ({
@@ -44,4 +44,11 @@ test('each is told with its way', () => {
   expect(place(line('restarts', 'mail', { ...way, to: 'host1' }))).toBe('on host1');
   expect(place(line('warning', '', { reason: 'no host is left' }))).toBe('no host is left');
   expect(place(line('nowhere', 'build', { from: 'host1', reason: 'host2: memory' }))).toBe('on host1 (host2: memory)');
+});
+
+test('a preview has errors if it is refused or lists some', () => {
+  expect(hasErrors({ error: '', value: undefined })).toBe(false);
+  expect(hasErrors({ error: '', value: { errors: [] } })).toBe(false);
+  expect(hasErrors({ error: '', value: { errors: ['vm1 has no agent'] } })).toBe(true);
+  expect(hasErrors({ error: 'text:1:1: unknown statement', value: undefined })).toBe(true);
 });

@@ -76,3 +76,8 @@ export function place(line: Line): string {
     .filter(Boolean)
     .join(' ');
 }
+
+/** Whether a preview shows errors: it was refused, or it lists some. */
+export function hasErrors(preview: { error: string; value: { errors: readonly string[] } | undefined }): boolean {
+  return !!preview.error || !!preview.value?.errors.length;
+}

@@ -1,4 +1,5 @@
 /** Groups, clones and their instances, and the reason behind a score. */
+import type { Shown } from './marks';
 import type { Resource, Standing, View } from './types';
 
 /** The name without the number of an instance. */
@@ -54,4 +55,12 @@ export function deciding({ steps, score }: Pick<Standing, 'steps' | 'score'>): S
     ),
   );
   return counted.filter((step) => weight(step) !== 0).sort((one, other) => weight(other) - weight(one))[0];
+}
+
+/** Whether a resource may run on a host. Only -INFINITY forbids it. */
+export function standing(host: Standing, isDown: boolean): Shown {
+  if (host.runs_here) return { mark: isDown ? 'wait' : 'run', word: isDown ? 'ran here' : 'runs here' };
+  if (host.unavailable) return { mark: 'no', word: 'not now' };
+  if (host.chosen) return { mark: 'next', word: 'will start' };
+  return host.score === '-INFINITY' ? { mark: 'no', word: 'may not' } : { mark: 'yes', word: 'may' };
 }

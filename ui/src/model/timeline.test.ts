@@ -6,7 +6,7 @@ import type { Happening } from './types';
 const event = (seconds: number, kind: string, host: string, resource?: string, operation?: string) =>
   ({ wall_ms: seconds * 1000, kind, about_host: host, resource, operation, has_failed: false }) as Happening;
 
-test('a machine is down from the loss of its host until it starts, and not during a live migration', () => {
+test('a machine is down from the fencing of its host until it starts, and not during a live migration', () => {
   const events = [
     event(1, 'result', 'a', 'vm', 'migrate_to'),
     event(2, 'result', 'b', 'vm', 'migrate_from'),
@@ -20,8 +20,8 @@ test('a machine is down from the loss of its host until it starts, and not durin
     ...stretches.map((one) => `${one.from / 1000} ${one.state} ${one.word}`),
   ]);
   expect(told).toEqual([
-    ['b', '0 runs ', '4 down lost', '5 off fenced'],
-    ['vm', '0 runs a', '2 runs b', '4 down lost with b', '6 runs a'],
+    ['b', '0 runs ', '4 unknown lost', '5 off fenced'],
+    ['vm', '0 runs a', '2 runs b', '4 unknown may still run on b', '5 down lost with b', '6 runs a'],
   ]);
   expect(lanes(events, 7000, 9000)).toEqual([]);
 });
@@ -31,7 +31,21 @@ test('a machine that is older than the log was on the host whose loss starts it'
     { ...event(4, 'host-lost', 'b'), number: 1, story: 1 },
     { ...event(6, 'result', 'a', 'vm', 'start'), number: 2, story: 1 },
   ];
-  expect(lanes(events, 0, 9000)[1]?.stretches.map(({ word }) => word)).toEqual(['b', 'lost with b', 'a']);
+  expect(lanes(events, 0, 9000)[1]?.stretches.map(({ word }) => word)).toEqual(['b', 'may still run on b', 'a']);
+});
+
+test('a resource may still run until each of its lost hosts is fenced', () => {
+  const events = [
+    event(1, 'result', 'a', 'clone', 'start'),
+    event(2, 'result', 'b', 'clone', 'start'),
+    event(3, 'host-lost', 'a'),
+    event(4, 'host-lost', 'b'),
+    event(5, 'fence-result', 'a'),
+    { ...event(6, 'fence-result', 'b'), has_failed: true },
+  ];
+  const last = (all: Happening[]) => lanes(all, 0, 9000).at(-1)?.stretches.at(-1);
+  expect(last(events)).toMatchObject({ state: 'unknown', word: 'may still run on b' });
+  expect(last([...events, event(7, 'fence-result', 'b')])).toMatchObject({ state: 'down', from: 7000 });
 });
 
 test('two minutes in a night take most of the width', () => {

@@ -4,7 +4,8 @@ import type { Happening, PlanStep } from './types';
 export interface Stretch {
   from: number;
   to: number;
-  state: 'runs' | 'off' | 'down';
+  /** `unknown`: a lost host that is not fenced yet, and what may still run on it. */
+  state: 'runs' | 'off' | 'down' | 'unknown';
   /** Where it runs, or why it does not. */
   word: string;
 }
@@ -16,7 +17,7 @@ export interface Lane {
 }
 
 const OF_HOSTS: Partial<Record<string, [Stretch['state'], string]>> = {
-  'host-lost': ['down', 'lost'],
+  'host-lost': ['unknown', 'lost'],
   'fence-result': ['off', 'fenced'],
   left: ['off', 'left'],
   joined: ['runs', ''],
@@ -26,6 +27,8 @@ const OF_HOSTS: Partial<Record<string, [Stretch['state'], string]>> = {
 export function lanes(events: readonly Happening[], from: number, to: number): Lane[] {
   const all = new Map<string, Lane>();
   const places = new Map<string, string[]>();
+  /** For each resource, the lost hosts on which it may still run. */
+  const unfenced = new Map<string, string[]>();
   const enter = (name: string, isHost: boolean, at: number, state: Stretch['state'], word: string) => {
     const lane = all.get(`${isHost}${name}`) ?? { name, isHost, stretches: [] };
     const last = lane.stretches.at(-1);
@@ -57,13 +60,22 @@ export function lanes(events: readonly Happening[], from: number, to: number): L
     if (ofHost) enter(host, true, at, ...ofHost);
     const without = (name: string) => (places.get(name) ?? []).filter((one) => one !== host);
     if (kind === 'host-lost' || ofHost?.[1] === 'fenced') {
-      for (const [name, hosts] of places)
-        if (hosts.includes(host)) place(name, at, without(name), 'down', `lost with ${host}`);
+      for (const [name, hosts] of places) {
+        const before = unfenced.get(name) ?? [];
+        if (!hosts.includes(host) && !before.includes(host)) continue;
+        const left = [...before.filter((one) => one !== host), ...(kind === 'host-lost' ? [host] : [])];
+        unfenced.set(name, left);
+        if (left.length) place(name, at, without(name), 'unknown', `may still run on ${left.join(', ')}`);
+        else place(name, at, without(name), 'down', `lost with ${host}`);
+      }
     }
     if (kind !== 'result' || !resource) continue;
     // What is stopped or leaves before the log knows of its start ran there.
     if (!places.has(resource) && operation !== 'start' && operation !== 'migrate_from')
       place(resource, -Infinity, [host], 'runs', '');
+    // Without fencing, a resource is recovered although its host is never proven off.
+    if (operation === 'start' && all.get(`false${resource}`)?.stretches.at(-1)?.state === 'unknown')
+      unfenced.delete(resource);
     const isDown = all.get(`false${resource}`)?.stretches.at(-1)?.state === 'down';
     if (hasFailed && operation !== 'migrate_to') place(resource, at, without(resource), 'down', `failed on ${host}`);
     else if (operation === 'start') place(resource, at, [...without(resource), host].sort(), 'runs', '');

@@ -9,7 +9,7 @@
   import { parse } from '../model/language';
   import { machineState, markOf, type Mark as Kind, type Shown } from '../model/marks';
   import { isBound } from '../model/menu';
-  import { cloneOf, configured, deciding, namesInEvents } from '../model/resources';
+  import { cloneOf, configured, deciding, namesInEvents, standing } from '../model/resources';
   import { toConsole, toEdit, toFence, toGuest, toMove, toResource } from '../model/route';
   import type { Explained, Standing, View, Would } from '../model/types';
   import Icon from '../parts/Icon.svelte';
@@ -81,13 +81,6 @@
     if (places.length === 0) return `${name} does not run`;
     return `${name} ${resource?.state === 'Promoted' ? 'is promoted' : 'runs'} on ${places.join(', ')}`;
   });
-
-  function standing(host: Standing, isDown: boolean): { mark: Kind; word: string } {
-    if (host.runs_here) return { mark: isDown ? 'wait' : 'run', word: isDown ? 'ran here' : 'runs here' };
-    if (host.unavailable) return { mark: 'no', word: 'not now' };
-    if (host.chosen) return { mark: 'next', word: 'will start' };
-    return host.score === '-INFINITY' ? { mark: 'no', word: 'may not' } : { mark: 'yes', word: 'may' };
-  }
 
   function reason(host: Standing): string {
     if (host.unavailable) return `${cluster.told(host.unavailable)}.`;

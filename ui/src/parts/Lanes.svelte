@@ -68,4 +68,7 @@
   {lanes.length > SHOWN ? `${lanes.length - SHOWN} more are not drawn. ` : ''}Nothing happened to all others.{folds.length
     ? ' Quiet time is folded.'
     : ''}
+  {#if shown.some(({ stretches }) => stretches.some(({ state }) => state === 'unknown'))}
+    A dashed line marks a lost host that is not fenced yet, and what may still run on it.
+  {/if}
 </p>
