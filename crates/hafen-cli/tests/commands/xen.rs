@@ -3,4 +3,5 @@
 mod disks;
 mod host;
 mod lifecycle;
+mod listing;
 mod migration;

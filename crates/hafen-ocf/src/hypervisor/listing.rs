@@ -29,7 +29,7 @@ const PID_BITS: u32 = 22;
 enum Backend {
     /// The domain's name.
     Libvirt(String),
-    Xen(String),
+    Xen(String, Option<Pause>),
     Qemu(Instance),
 }
 
@@ -74,9 +74,9 @@ impl Inventory {
                 unprotected.remove(&domain.name);
             }
         }
-        let paused = copies.iter().filter_map(|(id, (backend, copy))| match backend {
+        let paused = copies.iter().filter_map(|(id, (backend, _))| match backend {
             Backend::Libvirt(name) => Some((id.clone(), libvirt::foreign::pause_of(name)?)),
-            Backend::Xen(_) => (!copy.is_running && !copy.is_migrating).then(|| (id.clone(), Pause::Other)),
+            Backend::Xen(_, pause) => Some((id.clone(), (*pause)?)),
             Backend::Qemu(instance) => Some((id.clone(), instance.note(Note::Pause)?)),
         });
         let mut listing = Listing { unprotected, paused: paused.collect(), ..Listing::default() };
@@ -91,7 +91,7 @@ impl Inventory {
             let state = match &backend {
                 Backend::Libvirt(name) => libvirt::foreign::inspect(name, deadline).ok(),
                 Backend::Qemu(instance) => qemu::foreign::inspect(instance, deadline).ok(),
-                Backend::Xen(_) => Some((copy.is_running, copy.is_migrating)),
+                Backend::Xen(..) => Some((copy.is_running, copy.is_migrating)),
             };
             if let Some((is_running, is_migrating)) = state {
                 listing.copies.insert(resource, VmCopy { is_running, is_migrating, ..copy });
@@ -110,10 +110,10 @@ impl Inventory {
         match backend {
             Backend::Libvirt(name) => libvirt::foreign::pause(resource, &name, false, deadline),
             Backend::Qemu(instance) => qemu::foreign::pause(&instance, deadline),
-            Backend::Xen(_) if self.vms.iter().any(|vm| vm.id == resource && is_of_xl(vm)) => {
+            Backend::Xen(..) if self.vms.iter().any(|vm| vm.id == resource && is_of_xl(vm)) => {
                 xen::foreign::pause(resource, instance, deadline)
             }
-            Backend::Xen(name) => libvirt::foreign::pause(resource, &name, true, deadline),
+            Backend::Xen(name, _) => libvirt::foreign::pause(resource, &name, true, deadline),
         }
     }
 
@@ -122,8 +122,9 @@ impl Inventory {
         let of_libvirt =
             of_libvirt.map(|(id, process)| (Backend::Libvirt(id.name.clone()), id, copy_of(process)));
         let of_xen = xen::foreign::domains(Deadline::after(TIMEOUT))?.into_iter();
-        let domains: Vec<_> =
-            of_libvirt.chain(of_xen.map(|(id, copy)| (Backend::Xen(id.name.clone()), id, copy))).collect();
+        let domains: Vec<_> = of_libvirt
+            .chain(of_xen.map(|(id, copy, pause)| (Backend::Xen(id.name.clone(), pause), id, copy)))
+            .collect();
         let mut others: BTreeSet<String> = domains.iter().map(|(_, id, _)| id.name.clone()).collect();
         self.read_files(&others);
         let by_name: BTreeMap<_, _> = domains.iter().map(|domain| (&domain.1.name, domain)).collect();

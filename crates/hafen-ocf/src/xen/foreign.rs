@@ -1,6 +1,6 @@
 //! Lists Xen's domains, and pauses a copy that the cluster did not start.
 
-use hafen_vm::{DomainId, VmCopy};
+use hafen_vm::{DomainId, Pause, VmCopy};
 
 use super::guest::{State, base_name};
 use super::notes::{Note, Notes};
@@ -12,8 +12,9 @@ pub(crate) fn noted(resource: &str) -> Option<DomainId> {
     Notes::of(resource).read(Note::Name).map(|name| DomainId { name, uuid: None })
 }
 
-/// The domains that can still run, including those of libvirt.
-pub(crate) fn domains(deadline: Deadline) -> Result<Vec<(DomainId, VmCopy)>, String> {
+/// The domains that can still run, including those of libvirt, each with its pause.
+/// The pauses of a start, a reboot or a migration do not count.
+pub(crate) fn domains(deadline: Deadline) -> Result<Vec<(DomainId, VmCopy, Option<Pause>)>, String> {
     if is_no_xen_host() {
         return Ok(Vec::new());
     }
@@ -26,7 +27,8 @@ pub(crate) fn domains(deadline: Deadline) -> Result<Vec<(DomainId, VmCopy)>, Str
             is_migrating: name != domain.name,
             started: None,
         };
-        (DomainId { name, uuid: None }, copy)
+        let is_paused = State::of(&domain) == State::Running && domain.is_paused() && !copy.is_migrating;
+        (DomainId { name, uuid: None }, copy, is_paused.then_some(Pause::Other))
     });
     Ok(listed.collect())
 }
