@@ -27,10 +27,14 @@ pub(crate) struct Scratch(pub(crate) PathBuf);
 impl Scratch {
     /// A text for a tool that reads only files. It may hold a password.
     pub(crate) fn with(text: &str) -> Result<Self, String> {
-        let scratch = Self(Path::new(SCRATCH_DIR).join(std::process::id().to_string()));
-        hafen_sys::closed_folder(Path::new(SCRATCH_DIR))
+        Self::in_folder(Path::new(SCRATCH_DIR), text)
+    }
+
+    fn in_folder(folder: &Path, text: &str) -> Result<Self, String> {
+        let scratch = Self(folder.join(std::process::id().to_string()));
+        hafen_sys::closed_folder(folder)
             .and_then(|()| hafen_sys::write_private(&scratch.0, text.as_bytes()))
-            .map_err(|error| format!("cannot write to {SCRATCH_DIR}: {error}"))?;
+            .map_err(|error| format!("cannot write to {}: {error}", folder.display()))?;
         Ok(scratch)
     }
 
@@ -230,6 +234,37 @@ mod tests {
     fn new_file(path: &Path, mib: u64, original: Option<&Path>) -> NewFile {
         let text = |path: &Path| path.display().to_string();
         NewFile { path: text(path), mib, original: original.map(text), is_qcow2: false, is_thin: false }
+    }
+
+    #[test]
+    fn only_its_owner_can_read_a_scratch_file() {
+        use std::os::unix::fs::MetadataExt;
+
+        let folder = tempfile::tempdir().expect("a folder");
+        let scratch = Scratch::in_folder(&folder.path().join("scratch"), "vncpasswd='a'").expect("written");
+        assert_eq!(fs::metadata(&scratch.0).expect("a file").mode() & 0o777, 0o600);
+    }
+
+    #[test]
+    fn an_encrypted_backing_chain_is_not_cloned() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let [top, base, copy] = ["top", "base", "copy"].map(|name| folder.path().join(name));
+        let image = |backing: &[u8], is_encrypted: bool| {
+            let mut head = vec![0; 512];
+            head[..8].copy_from_slice(b"QFI\xfb\0\0\0\x02");
+            head[15] = if backing.is_empty() { 0 } else { 128 };
+            head[19] = u8::try_from(backing.len()).expect("short");
+            head[35] = u8::from(is_encrypted);
+            head[128..128 + backing.len()].copy_from_slice(backing);
+            head
+        };
+        for is_top in [true, false] {
+            fs::write(&top, image(b"base", is_top)).expect("written");
+            fs::write(&base, image(b"", !is_top)).expect("written");
+            let wanted = NewFile { is_qcow2: true, ..new_file(&copy, 0, Some(&top)) };
+            let why = Files::default().make(&wanted).expect_err("refused");
+            assert!(why.contains("is encrypted") && !copy.exists(), "{why}");
+        }
     }
 
     #[test]

@@ -187,23 +187,6 @@ impl Prepared {
         self.hosts.fit(&self.base, guest.hypervisor, &needs.collect(), &[])
     }
 
-    /// The previous release copies only the top image, so the copy would share the backing files that its original may write.
-    fn must_be_able_to_merge(&mut self, home: &str, files: &[NewFile]) -> Result<(), Failure> {
-        let is_current = self.hosts.is_current(home);
-        for image in
-            files.iter().filter(|file| file.is_qcow2 && !is_current).filter_map(|file| file.original.as_ref())
-        {
-            let chains: Vec<Vec<String>> = self.hosts.ask(home, &Question::Bases(vec![image.clone()]))?;
-            // That release reports no backing files of a device.
-            if image.starts_with("/dev/") || !chains.concat().is_empty() {
-                return refuse(format!(
-                    "{home} has an older release, which cannot merge {image} with its backing files. Upgrade {home}"
-                ));
-            }
-        }
-        Ok(())
-    }
-
     fn add_new(
         &mut self,
         guest: Guest,
@@ -363,7 +346,9 @@ impl Cluster {
             .collect();
         let fit = change.fit_new(&guest, &files)?;
         change.judge(name, &guest, &fit, restrict)?;
-        change.must_be_able_to_merge(&fit.home, &files)?;
+        must_be_able_to_merge(&fit.home, change.hosts.is_current(&fit.home), &files, |image| {
+            change.hosts.ask(&fit.home, &Question::Bases(vec![image.to_owned()]))
+        })?;
         change.original = Some(vm.to_owned());
         let id = guest.id();
         change.add_new(guest, &fit, files, &[("target-role", "Stopped")])?;
@@ -379,5 +364,47 @@ impl Cluster {
             }
         }
         self.foresee(change)
+    }
+}
+
+/// The previous release copies only the top image, so the copy would share the backing files that its original may write.
+fn must_be_able_to_merge(
+    home: &str,
+    is_current: bool,
+    files: &[NewFile],
+    mut bases: impl FnMut(&str) -> Result<Vec<Vec<String>>, Failure>,
+) -> Result<(), Failure> {
+    for image in
+        files.iter().filter(|file| file.is_qcow2 && !is_current).filter_map(|file| file.original.as_deref())
+    {
+        // That release reports no backing files of a device.
+        if image.starts_with("/dev/") || !bases(image)?.concat().is_empty() {
+            return refuse(format!(
+                "{home} has an older release, which cannot merge {image} with its backing files. Upgrade {home}"
+            ));
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_older_host_does_not_clone_an_image_that_may_have_backing_files() {
+        let check = |is_current, image: &str, is_qcow2| {
+            let original = Some(image.to_owned());
+            let file = NewFile { path: "/copy".to_owned(), mib: 0, original, is_qcow2, is_thin: false };
+            must_be_able_to_merge("host2", is_current, &[file], |image| {
+                Ok(vec![if image == "/top" { vec!["/base".to_owned()] } else { Vec::new() }])
+            })
+        };
+        for image in ["/top", "/dev/vg/disk"] {
+            let why = check(false, image, true).expect_err("refused").to_string();
+            assert!(why.contains(image) && why.contains("Upgrade host2"), "{why}");
+            assert!(check(true, image, true).is_ok() && check(false, image, false).is_ok());
+        }
+        assert!(check(false, "/single", true).is_ok());
     }
 }
