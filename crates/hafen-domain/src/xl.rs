@@ -126,6 +126,19 @@ pub(crate) fn cloned(
         .into_text()
 }
 
+/// Disks and CDs by target. A source is without its script or backend, which `xl` does not always list.
+fn drives(disks: impl Iterator<Item = Disk>) -> Hardware {
+    Hardware(
+        disks
+            .map(|disk| (disk.target, disk.source.rsplit(':').next().unwrap_or_default().to_owned()))
+            .collect(),
+    )
+}
+
+fn running_drives(running: &[String]) -> Hardware {
+    drives(running.iter().filter_map(|one| disk(one)))
+}
+
 impl Hardware {
     /// The disks of a running domain of xl, given as specifications, without its CDs.
     pub fn of_xl(running: &[String]) -> Self {
@@ -137,17 +150,48 @@ impl Hardware {
 impl Guest {
     /// This definition for xl with the disks that were attached, replaced or detached since the baseline.
     pub fn following_xl(&self, running: &[String], baseline: &Hardware) -> Result<Followed, String> {
-        let (config, now) = (XlConfig::parse(&self.text), Hardware::of_xl(running));
-        if now == *baseline {
-            return Ok(Followed { definition: self.clone(), baseline: now });
+        let now = Hardware::of_xl(running);
+        Ok(Followed { definition: self.with_xl_changes(running, baseline, &now)?, baseline: now })
+    }
+
+    /// The disks and CDs on which this definition and its running domain last agreed. At first, those of the definition.
+    pub fn agreed_xl(&self, running: &[String], before: Option<Hardware>) -> Hardware {
+        let (own, now) = (drives(self.disks.iter().cloned()), running_drives(running));
+        let mut agreed = before.unwrap_or_else(|| own.clone());
+        agreed.0.retain(|target, _| own.0.get(target) != now.0.get(target));
+        agreed.0.extend(now.0.into_iter().filter(|(target, source)| own.0.get(target) == Some(source)));
+        agreed
+    }
+
+    /// This followed definition with the domain's other changes: those of CDs, and those from before its baseline.
+    /// A disk that the domain was never seen with may be an edit, so its loss is refused.
+    pub fn accepting_xl(&self, running: &[String], agreed: &Hardware) -> Result<Self, String> {
+        let new = self.with_xl_changes(running, agreed, &running_drives(running))?;
+        match self.disks.iter().find(|disk| disk.role != Role::Iso && !new.disks.contains(disk)) {
+            None => Ok(new),
+            Some(Disk { source, target, .. }) => Err(format!(
+                "{0} runs without {source} as {target}, which may be an edit for its next start. \
+                 Restart {0} to apply the edit, or change the disks with `hafen vm edit`",
+                self.name
+            )),
         }
-        let has_changed = |one: &&str| {
-            disk(one).is_some_and(|disk| baseline.0.get(&disk.target) != now.0.get(&disk.target))
-        };
-        let live = XlConfig::parse(&self.with_xl_disks(running)?.text);
-        let kept = config.values("disk").into_iter().filter(|one| !has_changed(one));
-        let disks = list(kept.chain(live.values("disk").into_iter().filter(has_changed)).map(str::to_owned));
-        Ok(Followed { definition: Self::parse(&config.with("disk", &disks).into_text())?, baseline: now })
+    }
+
+    /// Takes the drives that differ between two states from the running domain. Each keeps its place, since the first one boots.
+    fn with_xl_changes(&self, running: &[String], before: &Hardware, now: &Hardware) -> Result<Self, String> {
+        if before == now {
+            return Ok(self.clone());
+        }
+        let target = |one: &str| disk(one).map(|disk| disk.target);
+        let has_changed = |one: &str| target(one).is_some_and(|name| before.0.get(&name) != now.0.get(&name));
+        let config = XlConfig::parse(&self.text);
+        let own: Vec<&str> = config.values("disk").into_iter().filter(|one| disk(one).is_some()).collect();
+        let live = || running.iter().map(String::as_str).filter(|one| has_changed(one));
+        let kept = own.iter().filter_map(|&one| {
+            if has_changed(one) { live().find(|new| target(new) == target(one)) } else { Some(one) }
+        });
+        let added = live().filter(|new| own.iter().all(|one| target(one) != target(new)));
+        self.with_xl_disks(&kept.chain(added).map(str::to_owned).collect::<Vec<_>>())
     }
 
     /// This guest of xl with the disks of a running one, given as specifications. Those that are the same keep their wording.

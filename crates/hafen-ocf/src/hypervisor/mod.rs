@@ -97,9 +97,7 @@ fn answer(
         Question::Disks(asked) => about_disks(asked),
         Question::Complete(guest, _) if is_xl(&guest) => json(xl::check(&guest).map(|()| guest)),
         Question::Complete(guest, is_strict) => json(Libvirt::of(&guest)?.complete(&guest, is_strict)),
-        Question::Live(guest) if is_xl(&guest) => {
-            json(xl::running(&guest)?.ok_or_else(|| format!("{} is not running", guest.name)))
-        }
+        Question::Live(guest) if is_xl(&guest) => json(xl_disks::accept(&guest)),
         Question::Live(guest) => {
             json(Libvirt::of(&guest)?.follow(&guest, Scope::All).map(|followed| followed.definition))
         }

@@ -142,7 +142,7 @@ pub(crate) fn running(guest: &Guest) -> Result<Option<Guest>, String> {
     let Some(domain) = find(&guest.name)? else { return Ok(None) };
     let running = live_disks(&domain)?;
     let live = guest.with_xl_disks(&running)?;
-    super::disks::renew_baseline(&domain, &running, guest.against(&live).is_none());
+    super::disks::renew_baseline(&domain, guest, &running, guest.against(&live).is_none());
     Ok(Some(live))
 }
 

@@ -23,6 +23,8 @@ pub(super) enum Note {
     Foreign,
     /// The id of a domain, and the baseline of its disks. This note is under the domain's name.
     Disks,
+    /// The same for the disks and CDs on which the domain and its definition last agreed.
+    Agreed,
 }
 
 impl Note {
@@ -36,6 +38,7 @@ impl Note {
             Self::Left => "left",
             Self::Foreign => "foreign",
             Self::Disks => "disks",
+            Self::Agreed => "agreed",
         }
     }
 }
