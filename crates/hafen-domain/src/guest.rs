@@ -125,14 +125,19 @@ fn too_large() -> String {
     format!("the definition is larger than {} KiB", DEFINITION_BYTES_MAXIMUM >> 10)
 }
 
+/// Limit of what is read or unpacked. Another encoding takes more bytes for the same definition.
+const SOURCE_BYTES_MAXIMUM: usize = 4 * DEFINITION_BYTES_MAXIMUM;
+
+fn read_bounded(source: impl Read) -> Result<Vec<u8>, String> {
+    let mut bytes = Vec::new();
+    source.take(SOURCE_BYTES_MAXIMUM as u64).read_to_end(&mut bytes).map_err(|error| error.to_string())?;
+    if bytes.len() == SOURCE_BYTES_MAXIMUM { Err(too_large()) } else { Ok(bytes) }
+}
+
 impl Guest {
     /// Reads a file's content, however it was saved.
     pub fn read(source: impl Read) -> Result<Self, String> {
-        let (mut bytes, limit) = (Vec::new(), 4 * DEFINITION_BYTES_MAXIMUM);
-        if source.take(limit as u64).read_to_end(&mut bytes).map_err(|error| error.to_string())? == limit {
-            return Err(too_large());
-        }
-        match hafen_cib::text::plain_within(bytes, limit) {
+        match hafen_cib::text::plain_within(read_bounded(source)?, SOURCE_BYTES_MAXIMUM) {
             Ok(text) => Self::parse(&String::from_utf8_lossy(&text)),
             Err(hafen_cib::text::TextError::Large(_)) => Err(too_large()),
             Err(error) => Err(error.to_string()),
@@ -180,9 +185,10 @@ impl Guest {
         pack(&self.text)
     }
 
-    /// From the value of [`DEFINITION`].
+    /// From the value of [`DEFINITION`]. That holds plain text, so it is unpacked only once.
     pub fn unpack(packed: &str) -> Result<Self, String> {
-        unpack(packed).and_then(Self::read).map_err(|why| {
+        let bytes = unpack(packed).and_then(read_bounded);
+        bytes.and_then(|bytes| Self::parse(&String::from_utf8_lossy(&bytes))).map_err(|why| {
             format!("the meta attribute {DEFINITION} is damaged ({why}). See `hafen config history`")
         })
     }

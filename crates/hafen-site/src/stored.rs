@@ -13,38 +13,49 @@ pub const CHANGING: &str = "#site-changing";
 /// No site file is longer.
 const BYTES_MAXIMUM: usize = 256 << 10;
 
+fn unreadable(why: String) -> Findings {
+    let mut findings = Findings::default();
+    findings.error(0, "", why, "Give a site file as `hafen site init` writes it");
+    findings
+}
+
+fn too_long() -> Findings {
+    unreadable(format!("the site file is larger than {} KiB", BYTES_MAXIMUM >> 10))
+}
+
+/// Reads at most one byte more than a site file may have.
+fn read_bounded(source: impl Read) -> Result<Vec<u8>, Findings> {
+    let mut bytes = Vec::new();
+    let read = source.take(BYTES_MAXIMUM as u64 + 1).read_to_end(&mut bytes);
+    read.map_err(|error| unreadable(error.to_string()))?;
+    if bytes.len() > BYTES_MAXIMUM { Err(too_long()) } else { Ok(bytes) }
+}
+
 impl Site {
     /// Reads a file's content, however it was saved.
     pub fn read(source: impl Read) -> Result<Self, Findings> {
-        let unreadable = |why: String| {
-            let mut findings = Findings::default();
-            findings.error(0, "", why, "Give a site file as `hafen site init` writes it");
-            findings
-        };
-        let too_long = || unreadable(format!("the site file is larger than {} KiB", BYTES_MAXIMUM >> 10));
-        let mut bytes = Vec::new();
-        source
-            .take(BYTES_MAXIMUM as u64 + 1)
-            .read_to_end(&mut bytes)
-            .map_err(|error| unreadable(error.to_string()))?;
+        match hafen_cib::text::plain_within(read_bounded(source)?, BYTES_MAXIMUM) {
+            Ok(bytes) => Self::parse_plain(&bytes),
+            Err(hafen_cib::text::TextError::Large(_)) => Err(too_long()),
+            Err(error) => Err(unreadable(error.to_string())),
+        }
+    }
+
+    /// Parses UTF-8 text, and unpacks nothing.
+    fn parse_plain(bytes: &[u8]) -> Result<Self, Findings> {
         if bytes.len() > BYTES_MAXIMUM {
             return Err(too_long());
         }
-        let bytes = hafen_cib::text::plain_within(bytes, BYTES_MAXIMUM).map_err(|error| match error {
-            hafen_cib::text::TextError::Large(_) => too_long(),
-            error => unreadable(error.to_string()),
-        })?;
-        if bytes.len() > BYTES_MAXIMUM {
-            return Err(too_long());
-        }
-        let text = String::from_utf8_lossy(&bytes).replace("\r\n", "\n").replace('\r', "\n");
+        let text = String::from_utf8_lossy(bytes).replace("\r\n", "\n").replace('\r', "\n");
         crate::read::site(text.trim_start_matches('\u{feff}').trim_end().to_owned() + "\n")
     }
 
     /// The site that was last applied, if any.
     pub fn stored(cib: &Cib) -> Result<Option<Self>, String> {
         let Some(packed) = cib.property(PROPERTY) else { return Ok(None) };
-        let site = hafen_vm::unpack(packed).and_then(|text| Self::read(text).map_err(|why| why.to_string()));
+        let site = hafen_vm::unpack(packed).and_then(|text| {
+            read_bounded(text).and_then(|bytes| Self::parse_plain(&bytes)).map_err(|why| why.to_string())
+        });
         site.map(Some)
             .map_err(|why| format!("the property {PROPERTY} is damaged ({why}). See `hafen config history`"))
     }

@@ -303,3 +303,13 @@ fn a_packed_file_is_not_unpacked_past_the_limit() {
     packed.truncate(packed.len() - 4);
     assert!(Guest::read(&packed[..]).unwrap_err().contains("larger than 64 KiB"));
 }
+
+#[test]
+fn a_stored_definition_is_unpacked_only_once() {
+    let text = "name='a'\nmemory=64\n";
+    assert!(Guest::unpack(&hafen_vm::pack(text)).is_ok());
+    // The same text, compressed twice with gzip.
+    let twice = "H4sIAAAAAAACA5Pv5mAAASbm095nfLeG-oc8P-V79qz-qi2mxg-ZGGbtOMsqDJQGAKf7M9wnAAAA";
+    assert!(Guest::read(hafen_vm::unpack(twice).unwrap()).is_ok(), "a file may be compressed");
+    assert!(Guest::unpack(twice).is_err_and(|why| why.contains("is damaged")));
+}

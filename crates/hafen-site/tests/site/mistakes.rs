@@ -107,3 +107,39 @@ fn what_the_hosts_cannot_do_is_refused() {
     hosts[0].manager = Manager::Other;
     has(plan(&site("[bridge.br0]"), &hosts).findings, "line 4, host1: neither ifupdown nor");
 }
+
+#[test]
+fn a_site_file_is_limited_whether_plain_compressed_or_stored() {
+    let of_length = |bytes: usize| format!("{HOSTS}#{}\n", "a".repeat(bytes - HOSTS.len() - 2));
+    for (bytes, is_allowed) in [(256 << 10, true), ((256 << 10) + 1, false)] {
+        let text = of_length(bytes);
+        let compressed = hafen_cib::text::Packing::Gzip.pack(text.clone()).expect("memory");
+        let mut cib = cib();
+        cib.set_property("site-file", &hafen_vm::pack(&text));
+        for error in [
+            Site::read(text.as_bytes()).err().map(|why| why.to_string()),
+            Site::read(&compressed[..]).err().map(|why| why.to_string()),
+            Site::stored(&cib).err(),
+        ] {
+            assert_eq!(error.is_none(), is_allowed, "{bytes}: {error:?}");
+            assert!(error.is_none_or(|why| why.contains("larger than 256 KiB")));
+        }
+    }
+}
+
+#[test]
+fn a_stored_site_file_is_unpacked_only_once() {
+    // `HOSTS`, compressed twice with gzip.
+    let twice = "H4sIAAAAAAACA5Pv5mAAASbm7nMn9PU0-54yBbZxbeNqa0tYJtiReYSVwfvSid1yQBUAFiiOVSoAAAA";
+    assert!(Site::read(hafen_vm::unpack(twice).expect("base64")).is_ok(), "a file may be compressed");
+    let mut cib = cib();
+    cib.set_property("site-file", twice);
+    assert!(Site::stored(&cib).is_err_and(|why| why.contains("is damaged")));
+}
+
+#[test]
+fn a_mistake_has_its_control_characters_escaped() {
+    let text = format!("{HOSTS}[card.eth0]\n\"a\\u001bb\" = 1\n");
+    let error = Site::read(text.as_bytes()).err().map(|why| why.to_string()).unwrap_or_default();
+    assert!(error.contains("a\\u{1b}b") && !error.contains('\u{1b}'), "{error:?}");
+}
