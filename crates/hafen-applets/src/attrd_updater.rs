@@ -182,5 +182,19 @@ fn print_value(printed: &mut Printed, name: &str, host: &str, value: Option<&str
         escaped_value(value),
         escaped_value(host)
     );
-    printed.add(&format!("name=\"{name}\" host=\"{host}\" value=\"{value}\""), &xml);
+    // A remote node chooses its values. They must neither steer a terminal nor forge another host's line.
+    let line = format!("name=\"{name}\" host=\"{host}\" value=\"{value}\"");
+    printed.add(&hafen_cib::text::printable(&line).replace('\n', "\\u{a}"), &xml);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_queried_attribute_has_its_control_characters_escaped() {
+        let mut printed = Printed::default();
+        print_value(&mut printed, "a\u{9b}", "host1", Some("\u{1b}[2J\nb"));
+        assert_eq!(printed.text, "name=\"a\\u{9b}\" host=\"host1\" value=\"\\u{1b}[2J\\u{a}b\"\n");
+    }
 }

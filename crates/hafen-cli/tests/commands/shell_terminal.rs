@@ -140,3 +140,16 @@ fn passwords_are_not_shown_on_a_screen() {
     terminal.keys(CTRL_D);
     assert_eq!(terminal.end(), 0);
 }
+
+#[test]
+fn configure_show_escapes_control_characters_at_a_terminal() {
+    let home = home();
+    let described = CIB.replace(r#"id="database""#, r#"id="database" description="a&#155;b""#);
+    fs::write(home.path().join("cib.xml"), described).expect("written");
+    let mut terminal = Terminal::start(home.path());
+    terminal.keys("configure show database\r");
+    terminal.see("a\\u{9b}b");
+    terminal.see("crm(live)# ");
+    terminal.keys(CTRL_D);
+    assert_eq!(terminal.end(), 0);
+}

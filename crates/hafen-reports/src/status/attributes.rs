@@ -34,6 +34,7 @@ impl Teller<'_, '_> {
                     }
                     _ => String::new(),
                 };
+                let [name, value] = [name, value].map(printable_line);
                 out.item(depth + 2, &format!("{name:<32}\t: {value:<10}{remark}"));
             }
         }
@@ -124,6 +125,11 @@ impl Teller<'_, '_> {
             Some(Expected(hosts.saturating_mul(multiplier.unwrap_or(1))))
         })
     }
+}
+
+/// Escapes control characters and line breaks. A remote node chooses its attributes, and must not steer a terminal or forge a line.
+fn printable_line(text: &str) -> String {
+    hafen_cib::text::printable(text).replace('\n', "\\u{a}")
 }
 
 /// Whether an attribute tells only the cluster something.
