@@ -3,8 +3,9 @@
 use hafen_cib::Cib;
 use hafen_scheduler::budget::{Timings, budget};
 use hafen_scheduler::capacity::Capacity;
+use hafen_scheduler::cluster::Run;
 use hafen_scheduler::explain::explain;
-use hafen_scheduler::{Action, Fate, forecast, planned_on_return, preview, protection, schedule};
+use hafen_scheduler::{Action, Fate, Options, forecast, planned_on_return, preview, protection, schedule};
 
 const NOW: u64 = 1_700_000_000;
 const DUMMY: &str = r#"class="ocf" provider="pacemaker" type="Dummy""#;
@@ -275,4 +276,42 @@ fn a_guest_that_cannot_be_stopped_holds_up_no_other_connection_or_device() {
     for start in ["far_start_0", "web_start_0", "power_start_0"] {
         assert!(keys.contains(&start.into()), "{keys:?}");
     }
+}
+
+/// The cluster with one transient attribute on a node.
+fn with_transient(node: &str, name: &str, value: &str) -> Cib {
+    let mut cib = Cluster::new().cib();
+    let state =
+        cib.node_states().find(|state| state.attribute("uname") == Some(node)).expect("a node").node();
+    let document = cib.document_mut();
+    let transient = document.append_new(state, "transient_attributes").with("id", "transient").node();
+    let set = document.append_new(transient, "instance_attributes").with("id", "transient-set").node();
+    let _ = document
+        .append_new(set, "nvpair")
+        .with("id", "transient-pair")
+        .with("name", name)
+        .with("value", value);
+    cib
+}
+
+#[test]
+fn a_remote_node_cannot_replace_its_built_in_attributes() {
+    for (name, claimed, expected) in
+        [("#kind", "cluster", "remote"), ("#uname", "a", "far"), ("#id", "1", "far"), ("rack", "7", "7")]
+    {
+        let cib = with_transient("far", name, claimed);
+        let run = Run::of(&cib, NOW, Options::default());
+        let cluster = run.cluster();
+        let far = cluster.node_indices().map(|at| cluster.node(at)).find(|node| node.uname == "far");
+        assert_eq!(far.expect("a node").attributes.get(name).map(String::as_str), Some(expected), "{name}");
+    }
+}
+
+#[test]
+fn only_a_host_can_declare_that_the_cluster_shuts_down() {
+    let shuts_down = |node: &str| {
+        let gaps = protection(&with_transient(node, hafen_scheduler::SHUTDOWN_ALL, "1"), NOW);
+        gaps.iter().any(|gap| gap.what.contains("the whole cluster is shutting down"))
+    };
+    assert_eq!(["a", "far", "inner"].map(shuts_down), [true, false, false]);
 }
