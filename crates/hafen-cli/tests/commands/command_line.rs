@@ -270,11 +270,11 @@ fn what_a_host_s_processes_say_has_its_priority() {
     assert!(said[1].starts_with("<6>the executor accepts a daemon pid="), "{said:?}");
 }
 
-/// Runs a shell line in an empty folder, without a daemon and with 2 GB of memory. `$H` is the program.
+/// Runs a shell line in an empty folder, without a daemon and with 2 GB of memory and 60 s of CPU time. `$H` is the program.
 fn in_shell(line: &str) -> (i32, String) {
     let folder = tempfile::tempdir().expect("a folder");
     let mut command = Command::new("sh");
-    command.args(["-c", &format!("ulimit -v 2000000; $H cibadmin --empty >cib.xml; {line}")]);
+    command.args(["-c", &format!("ulimit -v 2000000; ulimit -t 60; $H cibadmin --empty >cib.xml; {line}")]);
     command.env("H", env!("CARGO_BIN_EXE_hafen")).env("HAFEN_SOCKET", "daemon.sock").env("HAFEN_LAB", "lab");
     let output = command.current_dir(folder.path()).output().expect("sh runs");
     (output.status.code().expect("an exit status"), String::from_utf8_lossy(&output.stderr).into_owned())
@@ -323,6 +323,38 @@ fn input_that_is_empty_or_too_large_is_refused_with_its_cause() {
         let (status, text) = in_shell(&line);
         assert!((1..128).contains(&status) && text.contains(cause), "{line}: {status} {text}");
     }
+}
+
+#[test]
+fn at_most_100_errors_of_crm_text_are_reported() {
+    let (status, text) =
+        in_shell("seq -f 'wrong%g a' 150 >text; CIB_file=cib.xml $H crm configure load update text");
+    assert!((1..128).contains(&status), "{status} {text}");
+    assert!(text.contains("wrong100") && !text.contains("wrong101"), "{text}");
+}
+
+#[test]
+fn a_pattern_has_at_most_32_kib() {
+    let parse = |bytes: usize| hafen_cib::pattern::Pattern::parse(&"a".repeat(bytes)).err();
+    assert_eq!(parse(32 << 10), None);
+    assert_eq!(parse((32 << 10) + 1).as_deref(), Some("it is longer than 32768 bytes"));
+}
+
+#[test]
+fn an_error_has_its_control_characters_escaped() {
+    let (status, text) = in_shell("CIB_file='a\u{1b}[2J' $H config translate");
+    assert!(status != 0 && text.contains("a\\u{1b}[2J") && !text.contains('\u{1b}'), "{status} {text:?}");
+}
+
+#[test]
+fn crm_mon_escapes_control_characters_in_attributes() {
+    let xml = r#"<cib validate-with="pacemaker-4.0" epoch="1" num_updates="0" admin_epoch="0"><configuration>
+        <crm_config/><nodes><node id="1" uname="host1"/></nodes><resources/><constraints/></configuration><status>
+        <node_state id="1" uname="host1" in_ccm="true" crmd="online" join="member" expected="member">
+        <transient_attributes id="1"><instance_attributes id="set"><nvpair id="pair" name="a&#10;b" value="c&#155;d"/>
+        </instance_attributes></transient_attributes></node_state></status></cib>"#;
+    let (status, text) = in_shell(&format!("echo '{xml}' >cib.xml; CIB_file=cib.xml $H crm_mon -1 -A >&2"));
+    assert!(status == 0 && text.contains("a\\u{a}b") && text.contains("c\\u{9b}d"), "{status} {text:?}");
 }
 
 #[test]
