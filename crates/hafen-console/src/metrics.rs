@@ -165,6 +165,30 @@ mod tests {
     }
 
     #[test]
+    fn a_paused_vm_is_paused_in_the_metrics_and_in_the_view() {
+        let xml = r#"<cib validate-with="pacemaker-4.0" admin_epoch="0" epoch="1" num_updates="0"><configuration><crm_config/><nodes/>
+            <resources><primitive id="vm1" class="ocf" provider="hafen" type="qemu"/></resources><constraints/></configuration><status/></cib>"#;
+        let cib = hafen_cib::Cib::parse(xml).expect("a CIB");
+        for (paused, state) in [(None, "running"), (Some(hafen_vm::Pause::User), "paused")] {
+            let vm = ResourceReport {
+                id: "vm1".into(),
+                state: "running".into(),
+                hosts: vec!["host1".into()],
+                virtual_machine: true,
+                paused,
+                ..ResourceReport::default()
+            };
+            let status = StatusReport { resources: vec![vm], ..StatusReport::default() };
+            let text = text(Some(&status));
+            assert!(text.contains(&format!("info{{resource=\"vm1\",state=\"{state}\"}} 1\n")), "{text}");
+            assert!(text.contains("hafen_resource_running{resource=\"vm1\"} 1\n"), "{text}");
+            let picture = hafen_operations::Picture::of(status, &cib, Vec::new(), 0);
+            let view = crate::view::View::of(&picture, &cib, std::iter::empty(), &|_| String::new());
+            assert_eq!(serde_json::to_value(view).expect("JSON")["machines"]["vm1"]["state"], state);
+        }
+    }
+
+    #[test]
     fn figures_are_there_without_a_daemon_and_names_stay_text() {
         assert!(text(None).ends_with("hafen_up 0\n"));
         let host = HostReport { name: "a\"b\n".into(), state: "online".into(), ..HostReport::default() };

@@ -46,7 +46,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 /// So many questions are worked on at a time, and others wait that long.
 const WORK_MAXIMUM: usize = 8;
-/// One user gets no more of them. Work goes on when its request has timed out.
+/// One user gets no more of them. Work that has begun keeps its place, also after its request has timed out.
 const WORK_OF_USER_MAXIMUM: usize = 6;
 /// Open VM consoles of one user. Each takes one of the 32 connections that the daemon gives to this server.
 const SCREENS_OF_USER_MAXIMUM: usize = 12;
@@ -188,7 +188,7 @@ impl Console {
         .await
     }
 
-    /// Does something that blocks, on one of a few threads.
+    /// Does something that blocks, on one of a few threads. It never begins after its request has timed out or gone away.
     pub(crate) async fn block<T: Send + 'static>(
         self: &Arc<Self>,
         user: &User,
@@ -201,8 +201,12 @@ impl Console {
         };
         let place = tokio::time::timeout(WORK_WAIT, place).await.ok().flatten().ok_or_else(busy)?;
         let console = Arc::clone(self);
+        // Dropping this future does not cancel a task that still waits for its thread.
+        let request = Arc::new(());
+        let awaited = Arc::downgrade(&request);
         let done = tokio::task::spawn_blocking(move || {
             let _place = place;
+            awaited.upgrade().ok_or_else(busy)?;
             act(&console)
         });
         let broken = |_| Refused::new(StatusCode::INTERNAL_SERVER_ERROR, "broken", "The console has failed");
@@ -361,4 +365,72 @@ async fn with_headers(request: Request, next: Next) -> Response {
 /// A file of the console itself.
 pub(crate) fn file(kind: &'static str, bytes: &'static [u8]) -> Response {
     ([(header::CONTENT_TYPE, kind)], Body::from(bytes)).into_response()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+    use std::sync::mpsc;
+
+    use futures_util::FutureExt;
+    use tokio::runtime::Builder;
+
+    use super::*;
+
+    fn console() -> Arc<Console> {
+        let settings = Settings {
+            connect: Arc::new(|timeout| Client::connect(std::path::Path::new("/nonexistent"), timeout)),
+            listen: None,
+            certificate: None,
+            accounts: None,
+            others: Vec::new(),
+            private_metrics: false,
+        };
+        Console::new(settings, Door::Accounts("/nonexistent".into()), None)
+    }
+
+    fn user(name: &str) -> User {
+        User { name: name.to_owned(), address: Ipv4Addr::LOCALHOST.into() }
+    }
+
+    #[test]
+    fn work_never_begins_after_its_request_has_ended() {
+        let runtime = Builder::new_current_thread().enable_time().max_blocking_threads(1).build();
+        let (console, ann, begun) = (console(), user("ann"), Arc::new(AtomicUsize::new(0)));
+        runtime.expect("a runtime").block_on(async {
+            let (release, released) = mpsc::channel::<()>();
+            tokio::task::spawn_blocking(move || released.recv());
+            // The first ones wait for the thread, and the others for a place.
+            for _ in 0..2 * WORK_MAXIMUM {
+                let begun = Arc::clone(&begun);
+                let request = console.block(&ann, move |_| Ok(begun.fetch_add(1, Ordering::SeqCst)));
+                assert!(request.now_or_never().is_none());
+            }
+            drop(release);
+            assert!(console.block(&ann, |_| Ok(())).await.is_ok());
+        });
+        assert_eq!(begun.load(Ordering::SeqCst), 0);
+    }
+
+    #[test]
+    fn overdue_work_of_one_user_leaves_workers_for_the_others() {
+        let (console, ann, bob) = (console(), user("ann"), user("bob"));
+        Builder::new_current_thread().enable_time().build().expect("a runtime").block_on(async {
+            let mut releases = Vec::new();
+            for number in 0..WORK_MAXIMUM {
+                let ((begin, begun), (release, released)) = (mpsc::channel(), mpsc::channel::<()>());
+                releases.push(release);
+                let mut request =
+                    Box::pin(console.block(&ann, move |_| Ok((begin.send(()), released.recv()))));
+                assert!(request.as_mut().now_or_never().is_none());
+                if number < WORK_OF_USER_MAXIMUM {
+                    begun.recv_timeout(REQUEST_TIMEOUT).expect("it begins");
+                }
+            }
+            assert_eq!(console.work.available_permits(), WORK_MAXIMUM - WORK_OF_USER_MAXIMUM);
+            assert!(console.block(&bob, |_| Ok(())).await.is_ok());
+            drop(releases);
+            assert!(console.block(&ann, |_| Ok(())).await.is_ok());
+        });
+    }
 }
