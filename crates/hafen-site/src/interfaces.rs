@@ -86,10 +86,9 @@ impl Interface {
         }
     }
 
+    /// Adds an address. [`complete`] removes duplicates, since a search for each address takes quadratic time.
     pub(crate) fn add_address(&mut self, address: Cidr) {
-        if !self.addresses.contains(&address) {
-            self.addresses.push(address);
-        }
+        self.addresses.push(address);
     }
 
     pub(crate) fn lines(&self, of: &str) -> &[String] {
@@ -126,8 +125,12 @@ fn by_name(name: &str) -> Interface {
     }
 }
 
-/// Adds the interfaces that are only named as ports, and gives each the MTU that those above it need.
+/// Removes duplicate addresses, adds the interfaces that are only named as ports, and gives each the MTU that those above it need.
 pub(crate) fn complete(all: &mut Interfaces) {
+    for one in all.values_mut() {
+        let mut known = BTreeSet::new();
+        one.addresses.retain(|address| known.insert(*address));
+    }
     for _ in 0..LAYERS_MAXIMUM {
         for lower in all.values().flat_map(|one| one.below.clone()).collect::<Vec<_>>() {
             all.entry(lower).or_insert_with_key(|name| by_name(name));

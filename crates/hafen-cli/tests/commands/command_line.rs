@@ -380,3 +380,34 @@ fn ten_times_the_crm_text_costs_about_ten_times_the_work() {
         assert!(large < 12.0 * small, "{line}: {small} and {large} million instructions");
     }
 }
+
+/// `hafen site` needs a cluster, so this test runs itself under Valgrind.
+#[test]
+fn ten_times_the_addresses_cost_about_ten_times_the_work() {
+    const NAME: &str = "command_line::ten_times_the_addresses_cost_about_ten_times_the_work";
+    const COUNT_VARIABLE: &str = "HAFEN_TEST_ADDRESSES";
+    if let Ok(count) = std::env::var(COUNT_VARIABLE) {
+        return read_addresses(count.parse().expect("a number"));
+    }
+    if !hafen_testing::require_file("/usr/bin/valgrind") {
+        return;
+    }
+    let [none, small, large] = ["1", "500", "5000"].map(|count| {
+        let mut read = Command::new(std::env::current_exe().expect("this program"));
+        hafen_testing::instructions(read.args([NAME, "--exact"]).env(COUNT_VARIABLE, count))
+    });
+    assert!(small > none + 1.0, "no address was read: {none} and {small} million instructions");
+    assert!(large - none < 13.0 * (small - none), "{none}, {small} and {large} million instructions");
+}
+
+/// Reads this many addresses and a duplicate, from a site file and from ifupdown's file.
+fn read_addresses(count: usize) {
+    let all = (0..count).chain([0]).map(|number| format!("10.0.{}.{}/8", number / 250, number % 250 + 1));
+    let all: Vec<String> = all.collect();
+    let text = format!("[hosts]\nhost1 = 11\n[card.eth0]\naddress = {all:?}\n");
+    let site = hafen_site::Site::read(text.as_bytes()).unwrap_or_else(|findings| panic!("{findings}"));
+    let text = format!("iface eth0 inet static\n address {}\n", all.join("\n address "));
+    let found = hafen_site::ifupdown::read(&[(hafen_site::ifupdown::MAIN.to_owned(), text)].into());
+    assert_eq!(site.hosts["host1"]["eth0"].addresses.len(), count);
+    assert_eq!(found.interfaces["eth0"].addresses, site.hosts["host1"]["eth0"].addresses);
+}
