@@ -155,6 +155,26 @@ fn targets_are_tested_listed_and_removed() {
     cluster.expect("hafen crm configure alert odd /bin/true meta hafen-type=pigeon", 0, "");
     cluster.expect("hafen alert list", 0, "ERROR: hafen-type is \"pigeon\"");
     cluster.expect("hafen alert test odd", 1, "is invalid");
+    curl_runs_as_hafen_alerts_or_nobody(&cluster);
+}
+
+/// Gives host1 its own accounts, and a curl that fails with its user and group.
+fn curl_runs_as_hafen_alerts_or_nobody(cluster: &Cluster) {
+    let files = r#"grep -v ^hafen-alerts: /etc/passwd >/tmp/passwd &&
+        printf '#!/bin/sh\necho "ran as $(id -u):$(id -G)." >&2; exit 1' >/tmp/curl && chmod 755 /tmp/curl"#;
+    let mounts = "mount --bind /tmp/passwd /etc/passwd && mount --bind /tmp/curl /usr/bin/curl";
+    cluster.expect(&format!("{} && {files} && {mounts}", has_own_mounts()), 0, "");
+    cluster.expect("hafen alert test webhook", 1, "ran as 65534:65534.");
+    cluster.expect("echo hafen-alerts:x:60011:60012::/:/bin/false >>/tmp/passwd", 0, "");
+    for target in ["webhook", "mail-3"] {
+        cluster.expect(&format!("hafen alert test {target}"), 1, "ran as 60011:60012.");
+    }
+}
+
+/// A shell command that fails in the test's own mount namespace.
+fn has_own_mounts() -> String {
+    let own = std::fs::read_link("/proc/self/ns/mnt").expect("a namespace");
+    format!("test \"$(readlink /proc/self/ns/mnt)\" != '{}'", own.display())
 }
 
 fn add_webhook(cluster: &Cluster) {
@@ -183,8 +203,7 @@ fn add_webhook(cluster: &Cluster) {
 fn give_host1_a_domain(cluster: &Cluster) {
     let names = cluster.lab.layout().shared().join("hosts");
     std::fs::write(&names, "127.0.0.1 localhost\n127.0.1.1 host1.example.org host1\n").expect("written");
-    let own = std::fs::read_link("/proc/self/ns/mnt").expect("a namespace");
-    let is_inside = format!("test \"$(readlink /proc/self/ns/mnt)\" != '{}'", own.display());
+    let is_inside = has_own_mounts();
     let mount = format!("{is_inside} && mount --bind {} /etc/hosts && hostname --domain", names.display());
     cluster.expect(&mount, 0, "example.org");
 }

@@ -7,6 +7,7 @@ mod large;
 mod limits;
 mod pages;
 mod roles;
+mod screens;
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::SocketAddr;

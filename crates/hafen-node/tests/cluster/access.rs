@@ -38,8 +38,12 @@ fn ask(world: &mut World, user: &User, body: Request) -> Reply {
 }
 
 fn refused(world: &mut World, user: &User, body: Request) -> String {
+    refused_with_hint(world, user, body).0
+}
+
+fn refused_with_hint(world: &mut World, user: &User, body: Request) -> (String, String) {
     match ask(world, user, body) {
-        Reply::Failed(failure) if failure.kind == "permission" => failure.message,
+        Reply::Failed(failure) if failure.kind == "permission" => (failure.message, failure.mend),
         other => panic!("{other:?}"),
     }
 }
@@ -90,10 +94,12 @@ fn a_user_changes_what_the_lists_permit() {
     assert_eq!(ask(&mut world, &ann, property("maintenance-mode", "true")), Reply::Done { note: None });
     assert!(world.node(3).replica().cib().property_boolean("maintenance-mode"));
     assert!(world.story().contains("ann: a test"), "who asked is on record:\n{}", world.story());
-    let told = refused(&mut world, &ann, property("no-quorum-policy", "ignore"));
-    assert!(told.starts_with("ann may not change the options"), "{told}");
-    let told = refused(&mut world, &ann, property("enable-acl", "false"));
-    assert!(told.starts_with("ann may not change"), "{told}");
+    let (message, hint) = refused_with_hint(&mut world, &ann, property("no-quorum-policy", "ignore"));
+    assert!(message.starts_with("ann may not change the options"), "{message}");
+    assert!(hint.contains("the right to create /cib/configuration/crm_config"), "{hint}");
+    let (message, hint) = refused_with_hint(&mut world, &ann, property("enable-acl", "false"));
+    assert!(message.starts_with("ann may not change"), "{message}");
+    assert!(hint.contains("the right to change") && hint.ends_with("nvpair[@id='o1']"), "{hint}");
     refused(&mut world, &bob, property("maintenance-mode", "false"));
     let seen = ask(&mut world, &ann, Request::Cib { status: false });
     let Reply::Xml { xml } = seen else { panic!("{seen:?}") };
@@ -104,7 +110,8 @@ fn a_user_changes_what_the_lists_permit() {
         origin: String::new(),
         written: None,
     };
-    assert!(refused(&mut world, &ann, whole).ends_with("change vm1"));
+    let (message, hint) = refused_with_hint(&mut world, &ann, whole);
+    assert!(message.ends_with("change vm1") && hint.ends_with("nvpair[@id='vm1-p']"), "{message}: {hint}");
     // The lists count from the moment that they are enabled, and until they are not.
     let off = world.ask(2, property("enable-acl", "false"));
     world.until("an answer", |world| world.replies.contains_key(&off));
@@ -116,7 +123,9 @@ fn what_is_no_change_of_the_configuration_needs_rights_too() {
     let mut world = cluster();
     let (ann, operator) = (user("ann", "x"), user("bob", "ops"));
     assert_eq!(ask(&mut world, &ann, attribute("ok")), Reply::Done { note: None });
-    assert!(refused(&mut world, &ann, attribute("other")).starts_with("ann may not change host2"));
+    let (message, hint) = refused_with_hint(&mut world, &ann, attribute("other"));
+    assert!(message.starts_with("ann may not change host2"), "{message}");
+    assert!(hint.contains("the right to create /cib/status"), "{hint}");
     assert_eq!(ask(&mut world, &operator, attribute("other")), Reply::Done { note: None });
     let seen = |world: &mut World, user: &User| {
         let all = Request::QueryAttribute { name: None, host: None };

@@ -83,7 +83,7 @@ fn access_lists_hold_and_the_audit_log_says_who_did_what() {
 }
 
 /// The server-sent events that have an id: id, kind and data.
-fn events(
+pub(super) fn events(
     console: &Console,
     session: &str,
     last: Option<u64>,
@@ -170,4 +170,31 @@ fn events_resume_and_metrics_need_no_quorum() {
         text.contains("\nhafen_up 1\n") && text.contains("hafen_resource_info{resource=\"newcomer\""),
         "{text}"
     );
+}
+
+#[test]
+fn an_end_of_maintenance_mode_that_would_fence_a_lost_host_needs_force() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, hosts(3));
+    settled(&lab);
+    hafen(&lab, "crm_attribute -n maintenance-mode -v true");
+    let console = Console::start(&lab, "host1");
+    let session = console.session();
+    lab.power().off("host3").expect("it is off");
+    eventually("host3 is lost", || {
+        let metrics = console.ask(&session, "GET /metrics", "").body;
+        metrics.contains(r#"{host="host3",state="unclean"}"#) && metrics.contains("\nhafen_quorate 1\n")
+    });
+    let mode = || hafen(&lab, "crm_attribute -n maintenance-mode -G -q");
+    let end = json!({ "change": "configure", "text": "property maintenance-mode=false", "replaces": [] });
+    let refused = parsed(&apply(&console, &session, &end));
+    assert_eq!(refused["kind"], "errors", "{refused}");
+    assert_eq!(refused["outcome"]["errors"], json!(["the end of maintenance mode would fence host3"]));
+    assert!(mode().starts_with("true"));
+    let forced = json!({ "proposals": [end], "seen": refused["outcome"]["seen"], "force": true });
+    let forced = console.ask(&session, "POST /api/v1/proposals/apply", &forced.to_string());
+    assert!(forced.status == 200 && mode().starts_with("false"), "{forced:?}");
 }
