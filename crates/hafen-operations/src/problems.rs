@@ -209,6 +209,13 @@ pub fn problems(picture: &Picture, moment: &dyn Fn(u64) -> String) -> Vec<Proble
             }
         })
         .collect();
+    // The quorum, hosts and resources of its former cluster mean nothing on a removed host.
+    if status.advice.contains(&Advice::Leave) {
+        let cause = "This host was removed from the cluster";
+        let removed = Problem::new(Urgency::Human, Condition::Wrong, "removed", cause, "");
+        all.insert(0, Problem { fix: Advice::Leave.text(), ..removed });
+        return all;
+    }
     // What is told of a lost host or remote node is part of its own row.
     let gaps = status.protection.iter().filter(|gap| gap.host.is_none());
     all.extend(gaps.map(unprotected));

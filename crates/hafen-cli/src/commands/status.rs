@@ -98,6 +98,9 @@ pub(super) fn render(picture: &Picture) -> String {
         _ => picture.headline().unwrap_or_default() + "\n",
     };
     let problems = problems(picture, &utc);
+    if report.advice.contains(&hafen_protocol::client::Advice::Leave) {
+        return problems.iter().map(problem_lines).collect();
+    }
     let (now, later): (Vec<&Problem>, Vec<&Problem>) =
         problems.iter().partition(|problem| problem.urgency <= Urgency::Mending);
     text.extend(now.into_iter().map(problem_lines));

@@ -219,7 +219,7 @@ impl<'a> Scene<'a> {
                     None => resolved(format!("the alarm for {name} was acknowledged")),
                 }
             }
-            (QUORUM, _) => match problems.find(|one| matches!(one.kind, QUORUM | "cut-off")) {
+            (QUORUM, _) => match problems.find(|one| matches!(one.kind, QUORUM | "cut-off" | "removed")) {
                 Some(problem) => {
                     of_problem(problem, "check the other hosts and the network; see `hafen quorum`")
                 }

@@ -23,6 +23,8 @@ pub enum Advice {
         /// Its name.
         host: String,
     },
+    /// This host was removed from the cluster, and has to leave it.
+    Leave,
     /// Something that a newer release advises.
     #[serde(other)]
     Other,
@@ -34,7 +36,7 @@ impl Advice {
     pub fn needs_off(&self) -> Option<&str> {
         match self {
             Advice::ProceedWithout { host } | Advice::ConfirmOff { host } => Some(host),
-            Advice::LookAtNetwork | Advice::Restart { .. } | Advice::Other => None,
+            Advice::LookAtNetwork | Advice::Restart { .. } | Advice::Leave | Advice::Other => None,
         }
     }
 
@@ -52,6 +54,10 @@ impl Advice {
                 format!("Only if you have seen that {host} has no power: `hafen fence confirm {host}`")
             }
             Advice::Restart { host } => format!("Restart {host} by hand if nothing else helps"),
+            Advice::Leave => {
+                "Run `hafen leave` here. To add this host again, run `hafen join HOST` with a new token"
+                    .to_owned()
+            }
             Advice::Other => String::new(),
         }
     }
