@@ -11,6 +11,7 @@ use hafen_protocol::client::{Advice, LinkReport, Reply, StatusReport};
 use hafen_setup::check::{self, LinkState};
 use hafen_setup::comeback::{self, Place};
 use hafen_setup::offer::{self, Outdated};
+use hafen_setup::renewal::corosync::SwitchWatch;
 use hafen_setup::{Host, Paths, SetupError, facts, migration, ring_check, surroundings, switch_over};
 
 use crate::config::{BusConfig, DaemonConfig};
@@ -25,6 +26,9 @@ const ALONE_INTERVAL: Duration = Duration::from_secs(3);
 
 /// How often the links are looked at while nothing is wrong with them.
 const LINKS_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Interval of the check for an interrupted switch of Corosync's key.
+const KEY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// What a look into the cluster found last.
 #[derive(Debug, Clone)]
@@ -72,6 +76,7 @@ impl Watch {
             watch.looker = thread.ok().map(|thread| thread.thread().clone());
             let offering = watch.clone();
             let _ = thread::Builder::new().name("offer".to_owned()).spawn(move || offering.send_offers());
+            let _ = thread::Builder::new().name("key".to_owned()).spawn(complete_key_switches);
             let follow = || migration::follow(&Paths::default(), |text| tracing::warn!("{text}"));
             let _ = thread::Builder::new().name("libvirt".to_owned()).spawn(follow);
             let keep_off =
@@ -195,6 +200,22 @@ impl Watch {
     }
 }
 
+/// Completes the switch to a new Corosync key if the command that began it was killed.
+fn complete_key_switches() {
+    let mut watch = SwitchWatch::default();
+    loop {
+        thread::sleep(KEY_INTERVAL);
+        let Ok(host) = Host::this(Paths::default()) else { continue };
+        match watch.poll(&host, Instant::now()) {
+            Ok(false) => {}
+            Ok(true) => tracing::warn!(
+                "Corosync now uses the key of an interrupted renewal. Run 'hafen pki renew' to complete the renewal"
+            ),
+            Err(error) => tracing::warn!("Corosync cannot switch to its new key yet, because {error}"),
+        }
+    }
+}
+
 fn look_at_links(links: &Mutex<Links>) {
     loop {
         let host = Host::this(Paths::default());
@@ -256,6 +277,7 @@ fn with_place(mut report: StatusReport, place: Place) -> StatusReport {
         // What it waits for will not come.
         report.waiting_for = Some("`hafen leave` on this host".to_owned());
         report.warnings = vec![comeback::REMOVED.to_owned()];
+        report.advice = vec![Advice::Leave];
     }
     report
 }
@@ -353,6 +375,7 @@ mod tests {
         assert_eq!(with_place(report.clone(), Place::Alone), report);
         let told = with_place(report.clone(), Place::Removed);
         assert_eq!(told.warnings, [comeback::REMOVED]);
+        assert_eq!(told.advice, [Advice::Leave]);
         assert!(!told.waiting_for.unwrap_or_default().contains("quorum"));
         let running = ResourceReport { hosts: vec!["host2".into()], ..ResourceReport::default() };
         let told = with_place(StatusReport { resources: vec![running], ..report }, Place::Removed);

@@ -84,6 +84,8 @@ pub struct CheckFacts {
     pub storage: BTreeMap<String, u32>,
     /// Whether a renewal of the certificates is not complete.
     pub renewal_under_way: bool,
+    /// Whether a renewal of Corosync's key is not complete.
+    pub key_renewal_under_way: bool,
     /// Why its Corosync is kept from starting.
     pub kept_out: Option<String>,
 }
@@ -108,7 +110,8 @@ impl CheckFacts {
             links: Self::links(host),
             watchdog: watchdog(host),
             storage: storage(&host.paths.at("/sys/class")),
-            renewal_under_way: renewal::must_not_run(host).is_err(),
+            renewal_under_way: renewal::is_under_way(host).unwrap_or(true),
+            key_renewal_under_way: renewal::corosync::is_under_way(host),
             kept_out: ring_check::reason(&host.paths),
         }
     }

@@ -45,6 +45,12 @@ fn certificates(situation: &Situation, lines: &mut Lines) {
             ),
             "Complete it with `hafen pki renew`",
         );
+    } else if situation.known().iter().any(|facts| facts.check.key_renewal_under_way) {
+        lines.warning(
+            Topic::Hosts,
+            "the certificates are renewed, but the renewal of Corosync's key is not complete",
+            "Complete it with `hafen pki renew`",
+        );
     }
 }
 

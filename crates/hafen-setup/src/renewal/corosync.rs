@@ -9,8 +9,12 @@
 //! 4. corosync.conf drops `keyfile`, and the staged file is deleted (`Finish`).
 //!
 //! At any point, each host has the file that any version of corosync.conf names. The next run completes an interrupted one.
+//!
+//! Between the commit and the reload of step 2, a host that restarts has another key than the ring. So the daemons complete that step if
+//! the command dies there ([`SwitchWatch`]).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
@@ -19,12 +23,15 @@ use crate::change::{self, ask_all};
 use crate::corosync_conf::CorosyncConf;
 use crate::host::Host;
 use crate::request::{FileContent, PeerRequest};
-use crate::{SetupError, agreed, disk};
+use crate::{SetupError, agreed, comeback, disk, running};
 
 const AUTHKEY: &str = "/etc/corosync/authkey";
 /// The path of a staged key, before its digest.
 const STAGED: &str = "/etc/corosync/authkey.new-";
 const KEY_BYTES: usize = 256;
+/// Time that a command gets for its reload before a daemon does it. Each host waits that much longer than the one before it in the
+/// nodelist, so that they do not all reload at once.
+const RELOAD_GRACE: Duration = Duration::from_secs(5);
 const AGAIN: &str =
     "Run 'hafen pki renew' when all hosts are online, with the same versions of Hafen and Corosync";
 
@@ -58,6 +65,53 @@ fn staged_path(key: &[u8]) -> String {
 /// The staged key that a configuration uses.
 pub(super) fn staged(conf: &CorosyncConf) -> Option<&str> {
     conf.value("totem", "keyfile").filter(|path| path.starts_with(STAGED))
+}
+
+/// Whether this host's corosync.conf names a staged key, so that a renewal is not complete.
+pub(crate) fn is_under_way(host: &Host) -> bool {
+    host.corosync_conf().is_ok_and(|conf| staged(&conf).is_some())
+}
+
+/// Whether this host has committed a staged key that some Corosync has not loaded.
+fn is_reload_missing(host: &Host) -> bool {
+    let Ok(conf) = host.corosync_conf() else { return false };
+    staged(&conf).is_some()
+        && comeback::is_agreed_here(host)
+        && host.credentials().is_ok_and(|credentials| {
+            running::corosync_is_late(host, &credentials, &host.others(&conf), &conf)
+        })
+}
+
+/// A daemon's watch for a staged key that was committed but not loaded.
+#[derive(Debug, Default)]
+pub struct SwitchWatch {
+    missing_since: Option<Instant>,
+}
+
+impl SwitchWatch {
+    /// Completes the commit and reloads Corosync once the reload is overdue. Returns whether it did.
+    ///
+    /// # Errors
+    /// A host that is not known to be off does not answer, or has another file. Nothing is reloaded then, and a later call tries again.
+    pub fn poll(&mut self, host: &Host, now: Instant) -> Result<bool, SetupError> {
+        if !is_reload_missing(host) {
+            self.missing_since = None;
+            return Ok(false);
+        }
+        let nodes = host.corosync_conf()?.nodes();
+        let earlier_hosts = nodes.iter().take_while(|node| node.name != host.name);
+        let grace = earlier_hosts.fold(RELOAD_GRACE, |grace, _| grace + RELOAD_GRACE);
+        if now.duration_since(*self.missing_since.get_or_insert(now)) < grace {
+            return Ok(false);
+        }
+        self.missing_since = None;
+        // Staging needs this lock, so no other renewal can commit a further key before the reload.
+        let _lock = host.lock()?;
+        if !is_reload_missing(host) {
+            return Ok(false);
+        }
+        change::change(host, &BTreeSet::new(), |_| Ok(())).map(|_| true)
+    }
 }
 
 pub(crate) fn step(host: &Host, step: &KeyStep) -> Result<(), SetupError> {

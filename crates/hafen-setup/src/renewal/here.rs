@@ -93,17 +93,25 @@ pub(crate) fn state(host: &Host) -> Result<RenewalState, SetupError> {
     })
 }
 
+/// Whether a renewal of the certificates is not complete on this host.
+pub(crate) fn is_under_way(host: &Host) -> Result<bool, SetupError> {
+    Ok(Renewal::load(&host.pki_dir()?)?.is_some())
+}
+
 /// Nobody joins while the authority or Corosync's key is being renewed: a new host would miss a step.
 ///
 /// # Errors
 /// When it is.
 pub(crate) fn must_not_run(host: &Host) -> Result<(), SetupError> {
-    let has_staged_key = host.corosync_conf().is_ok_and(|conf| super::corosync::staged(&conf).is_some());
-    if Renewal::load(&host.pki_dir()?)?.is_none() && !has_staged_key {
+    let cause = if is_under_way(host)? {
+        "the certificates of the cluster are being renewed"
+    } else if super::corosync::is_under_way(host) {
+        "Corosync's key is being renewed"
+    } else {
         return Ok(());
-    }
+    };
     Err(SetupError::unreachable(
-        "the certificates of the cluster are being renewed",
+        cause,
         format!("Try again in a minute. Where that was interrupted, run 'hafen pki renew' on {}", host.name),
     ))
 }

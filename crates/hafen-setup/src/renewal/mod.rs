@@ -14,7 +14,7 @@ mod here;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-pub(crate) use here::{Renewal, catch_up, must_not_run, state, step};
+pub(crate) use here::{Renewal, catch_up, is_under_way, must_not_run, state, step};
 
 use crate::change::ask_all;
 use crate::corosync_conf::{CorosyncConf, NodeEntry};

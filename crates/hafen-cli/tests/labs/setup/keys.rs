@@ -36,6 +36,10 @@ fn a_removal_renews_all_keys_and_keeps_the_ring() {
 
     does(&lab, "host3", START);
     until("host3 learns of its removal", || said(&lab, "host3", "hafen status").contains("was removed"));
+    let status = shell(&lab, "host3", "hafen status");
+    assert!(status.lines().next().is_some_and(|line| line.contains("was removed")), "{status}");
+    assert!(status.contains("hafen leave") && !status.contains("network"), "{status}");
+    assert!(!status.to_lowercase().contains("quorum"), "{status}");
     refuses(&lab, "host3", "hafen check", &["was removed"]);
     refuses(&lab, "host3", "hafen files", &["of another authority"]);
     assert_eq!(ring(&lab), before);
@@ -56,6 +60,42 @@ fn a_removal_renews_all_keys_and_keeps_the_ring() {
             "{name}: {verdict}"
         );
     }
+}
+
+/// Runs a renewal that is killed when it is about to reload Corosync.
+fn kill_before_the_reload(lab: &Lab, host: &str) {
+    let script = r#"'#!/bin/sh' '[ "$1" = -R ] && kill -9 $PPID && exit 1' "exec $(command -v corosync-cfgtool) \"\$@\"""#;
+    let tool = "/tmp/killer/corosync-cfgtool";
+    does(lab, host, &format!("mkdir -p /tmp/killer && printf '%s\\n' {script} >{tool} && chmod +x {tool}"));
+    refuses(lab, host, "PATH=/tmp/killer:$PATH hafen pki renew", &["exit 137"]);
+    does(lab, host, "grep keyfile /etc/corosync/corosync.conf");
+}
+
+#[test]
+fn the_daemons_load_the_key_of_a_renewal_that_was_killed_before_the_reload() {
+    if !can_hold_a_lab() {
+        return;
+    }
+    let place = Place::new();
+    let (lab, _lease) = up(&place, bare(3));
+    set_up(&lab, 3);
+    let before = ring(&lab);
+    let version = |host| does(&lab, host, "corosync-cmapctl -g totem.config_version");
+    let old_version = version("host1");
+    kill_before_the_reload(&lab, "host2");
+    let check = said(&lab, "host1", "hafen check").split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(check.contains("Corosync's key is not complete") && !check.contains("not renewed"), "{check}");
+    until("Corosync has reloaded", || version("host1") != old_version);
+    assert_eq!(ring(&lab), before);
+    does(&lab, "host3", &format!("{STOP} && {START}"));
+    settled(&lab, 3);
+    assert!(does(&lab, "host1", "hafen pki renew").contains("Corosync has a new key"));
+    assert!(!said(&lab, "host1", "hafen check").contains("pki renew"));
+
+    // A host that restarts before the reload has another key than the ring at first.
+    kill_before_the_reload(&lab, "host2");
+    does(&lab, "host3", &format!("{STOP} && {START}"));
+    settled(&lab, 3);
 }
 
 #[test]
