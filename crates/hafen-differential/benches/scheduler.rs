@@ -1,6 +1,5 @@
 //! bench: parsing a CIB, planning for it in memory, and writing the graph, each by itself.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
-#![allow(missing_docs, reason = "the macro's functions")]
 
 use std::hint::black_box;
 

@@ -8,7 +8,6 @@ macro_rules! themes {
     ($($theme:ident $area:literal $name:literal,)*) => {
         /// Something that a CIB can have in it.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        #[allow(missing_docs, reason = "`name` says it")]
         pub enum Theme { $($theme,)* }
 
         /// All of them.

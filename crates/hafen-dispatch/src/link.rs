@@ -7,7 +7,6 @@ use crate::convert::{accepted_order, to_result};
 
 /// What the connection to the executor reports.
 #[derive(Debug)]
-#[allow(missing_docs, reason = "the variants describe their fields")]
 pub enum LinkEvent {
     /// Connected, and what the executor holds. `abandoned` are the sequence numbers of a previous daemon's fence results.
     Connected {

@@ -1,7 +1,5 @@
 //! The cluster as the scheduler sees it: nodes, resources, constraints and actions in arenas, named by small indices.
 
-#![allow(missing_docs, reason = "fields and variants have the names that the CIB has for them")]
-
 mod node;
 mod resource;
 

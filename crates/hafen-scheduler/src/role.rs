@@ -2,7 +2,6 @@
 
 /// What a resource is, or should be, doing on a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-#[allow(missing_docs, reason = "the names say it")]
 pub enum Role {
     #[default]
     Unknown,

@@ -4,7 +4,6 @@ use crate::model::{ActionId, Cluster, NodeIndex, Recovery, ResourceId, Role, Tas
 
 /// What happens to a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "the names say it")]
 pub enum Verb {
     Start,
     Stop,

@@ -59,7 +59,6 @@ pub(crate) struct Catalogue {
 
 /// A step that may become part of the plan. It reads as its outlook, too.
 #[derive(Clone, Debug)]
-#[allow(missing_docs, reason = "the names say it")]
 pub struct Action {
     pub(crate) key: Key,
     pub task: Task,

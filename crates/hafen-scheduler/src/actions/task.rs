@@ -4,7 +4,6 @@ use crate::model::{ActionId, Cluster, NodeIndex, ResourceId};
 
 /// What an action does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[allow(missing_docs, reason = "the names say it")]
 pub enum Task {
     Start,
     /// A group's or clone's start is over.
