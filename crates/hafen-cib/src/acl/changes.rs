@@ -185,7 +185,9 @@ impl Check<'_> {
             }
         }
         for new in std::iter::once(element).chain(element.descendants()) {
-            let bare = new.attributes().all(|(name, _)| name == "id") && new.text().trim().is_empty();
+            let bare = new.attributes().all(|(name, _)| name == "id")
+                && new.text().trim().is_empty()
+                && new.annotations().next().is_none();
             let is_scaffolding = bare && scaffolding.contains(&new.node());
             if !self.after.right(new).write && !is_scaffolding {
                 return Err(self.denied("create", new));
@@ -209,12 +211,14 @@ fn keyed(element: Element<'_>) -> Vec<(Key<'_>, Element<'_>)> {
     keyed
 }
 
-/// Whether two elements have the same attributes and text, whatever the order of the attributes.
+/// Whether two elements have the same attributes, text and comments, whatever the order of the attributes.
 fn same_content(old: Element<'_>, new: Element<'_>) -> bool {
     let is_root = old.parent().is_none();
     let attributes = |element: Element<'_>| -> BTreeMap<String, String> {
         let kept = element.attributes().filter(|(name, _)| !is_root || !COUNTED.contains(name));
         kept.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
     };
-    attributes(old) == attributes(new) && old.text().trim() == new.text().trim()
+    attributes(old) == attributes(new)
+        && old.text().trim() == new.text().trim()
+        && old.annotations().eq(new.annotations())
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use crate::upgrade::{Claim, claim};
 use crate::xml::{Element, NodeId};
 use crate::{Cib, free_id};
 
@@ -114,8 +115,9 @@ impl Grantee {
     fn append(&self, cib: &mut Cib) -> NodeId {
         let plain =
             self.name.replace(|sign: char| !sign.is_ascii_alphanumeric() && !"-_.".contains(sign), "_");
-        let is_id = plain == self.name && plain.starts_with(|sign: char| sign.is_ascii_alphabetic());
-        let id = free_id(cib.document(), &if is_id { plain } else { format!("account-{plain}") });
+        // The bare name would keep a resource from having it as its ID. Schemas before 3.8 leave no choice.
+        let is_old = matches!(claim(cib), Claim::Schema { major, minor } if (major, minor) < (3, 8));
+        let id = free_id(cib.document(), &if is_old { plain } else { format!("account-{plain}") });
         let section = cib.section_or_new("acls");
         let entry = cib.document_mut().append_new(section, self.kind()).with("id", &id);
         if id == self.name { entry } else { entry.with("name", &self.name) }.node()

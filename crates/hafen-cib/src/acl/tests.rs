@@ -101,6 +101,23 @@ fn changes_need_the_right_to_write() {
 }
 
 #[test]
+fn comments_need_the_right_to_write_their_element() {
+    let (a, fake) = (r#"kind="write" reference="a""#, r#"kind="write" xpath="//nvpair[@name='fake']""#);
+    for new in ["", "<!-- other -->", "<!-- of a --><!-- more -->", "<!-- of a --><?more text?>"] {
+        assert!(change(&[], "<!-- of a -->", new).is_err(), "{new}");
+        assert!(change(&[READ_ALL, fake], "<!-- of a -->", new).is_err(), "{new}");
+        assert_eq!(change(&[READ_ALL, a], "<!-- of a -->", new), Ok(()));
+    }
+    let set = |comment: &str| {
+        format!(
+            r#"<group id="g"><meta_attributes id="m">{comment}<nvpair id="n" name="fake" value="1"/></meta_attributes>"#
+        )
+    };
+    assert_eq!(change(&[READ_ALL, fake], r#"<group id="g">"#, &set("")), Ok(()));
+    assert!(change(&[READ_ALL, fake], r#"<group id="g">"#, &set("<!-- more -->")).is_err());
+}
+
+#[test]
 fn an_element_stays_what_the_right_is_for() {
     let fake = r#"kind="write" xpath="//nvpair[@name='fake']""#;
     assert!(change(&[READ_ALL, fake], "name=\"fake\"", "name=\"class\"").is_err());

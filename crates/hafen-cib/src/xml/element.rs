@@ -124,6 +124,15 @@ impl<'a> Element<'a> {
         document.child_comments(self.node).map(move |node| document.span(document.node(node).text))
     }
 
+    /// The texts of the comments and processing instructions directly inside the element.
+    pub(crate) fn annotations(self) -> impl Iterator<Item = &'a str> + use<'a> {
+        let document = self.document;
+        let nodes = document.child_nodes(self.node).map(move |node| document.node(node));
+        nodes
+            .filter(|node| matches!(node.kind, Kind::Comment | Kind::Instruction))
+            .map(move |node| document.span(node.text))
+    }
+
     /// The text directly inside the element, pieces joined; empty if there is none.
     pub fn text(self) -> Cow<'a, str> {
         let mut text = Cow::Borrowed("");
