@@ -54,7 +54,7 @@ pub enum XPathErrorKind {
     #[error("variables are not supported")]
     Variable,
     /// Nested deeper than any that people write.
-    #[error("it is nested too deeply")]
+    #[error("it is nested too deeply, or has more than 1000 operators")]
     Depth,
     /// A text, number or truth value where nodes are needed.
     #[error("it selects no nodes, but gives a value")]

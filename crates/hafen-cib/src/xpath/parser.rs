@@ -7,6 +7,8 @@ use super::syntax::{Axis, Expression, NodeTest, Operator, Path, Step};
 
 /// Expressions within expressions; people write five.
 const DEPTH_MAXIMUM: usize = 64;
+/// Each operator adds a level to the tree, and evaluating a longer chain could overflow a daemon's stack.
+const OPERATORS_MAXIMUM: usize = 1000;
 
 /// Operators by how tightly they bind, the loosest first.
 const LEVELS: [&[(&str, Operator)]; 6] = [
@@ -24,7 +26,7 @@ const LEVELS: [&[(&str, Operator)]; 6] = [
 ];
 
 pub(super) fn parse(source: &str) -> Result<Expression, XPathError> {
-    let mut parser = Parser { source, tokens: tokens(source)?, at: 0, depth: 0 };
+    let mut parser = Parser { source, tokens: tokens(source)?, at: 0, depth: 0, operators: 0 };
     let expression = parser.expression()?;
     match parser.peek() {
         None => Ok(expression),
@@ -37,6 +39,7 @@ struct Parser<'s> {
     tokens: Vec<(usize, Token)>,
     at: usize,
     depth: usize,
+    operators: usize,
 }
 
 impl Parser<'_> {
@@ -85,12 +88,25 @@ impl Parser<'_> {
             for (text, operator) in *operators {
                 if self.takes(text) {
                     let right = self.level(level + 1)?;
-                    left = Expression::Binary(*operator, Box::new(left), Box::new(right));
+                    left = self.binary(*operator, left, right)?;
                     continue 'more;
                 }
             }
             return Ok(left);
         }
+    }
+
+    fn binary(
+        &mut self,
+        operator: Operator,
+        left: Expression,
+        right: Expression,
+    ) -> Result<Expression, XPathError> {
+        self.operators += 1;
+        if self.operators > OPERATORS_MAXIMUM {
+            return Err(self.error(XPathErrorKind::Depth));
+        }
+        Ok(Expression::Binary(operator, Box::new(left), Box::new(right)))
     }
 
     fn unary(&mut self) -> Result<Expression, XPathError> {
@@ -101,7 +117,7 @@ impl Parser<'_> {
         let mut left = self.path()?;
         while self.takes("|") {
             let right = self.path()?;
-            left = Expression::Binary(Operator::Union, Box::new(left), Box::new(right));
+            left = self.binary(Operator::Union, left, right)?;
         }
         Ok(if negative { Expression::Negate(Box::new(left)) } else { left })
     }
