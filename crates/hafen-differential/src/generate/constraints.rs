@@ -185,7 +185,7 @@ impl World {
             if self.dice.chance(900) {
                 rule = rule.with("score", self.score());
             } else {
-                rule = rule.with("score-attribute", self.dice.pick(&["pingd", "rack"]));
+                rule = rule.with("score-attribute", self.dice.pick(&["pingd", "rack", "pingd%9", "%8rack"]));
             }
             if promotable && self.dice.chance(300) {
                 rule = rule.with("role", self.dice.pick(&["Promoted", "Started"]));

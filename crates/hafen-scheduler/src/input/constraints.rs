@@ -191,10 +191,10 @@ impl<'a> Cluster<'a> {
         &mut self,
         rule: Element<'a>,
         resource: ResourceId,
-        _groups: &[String],
+        groups: &[String],
     ) -> Vec<(NodeIndex, i32)> {
         let fixed = rule.attribute("score").and_then(score::parse);
-        let by_attribute = rule.attribute("score-attribute");
+        let by_attribute = rule.attribute("score-attribute").map(|name| rules::with_submatches(name, groups));
         let parameters = self.parameters(resource, None);
         let meta = self.rsc(resource).meta.clone();
         let mut found = Vec::new();
@@ -208,6 +208,7 @@ impl<'a> Cluster<'a> {
                 node_attributes: Some(&self.node(node).attributes),
                 resource_parameters: Some(&parameters),
                 resource_meta: Some(&meta),
+                submatches: groups,
                 ..RuleInput::default()
             };
             let holds = rules::rule_holds(rule, &input, &mut next, 0);
@@ -215,7 +216,7 @@ impl<'a> Cluster<'a> {
             if !holds {
                 continue;
             }
-            let score = match by_attribute {
+            let score = match by_attribute.as_deref() {
                 // A node without such a score is left out.
                 Some(name) => self
                     .attribute_holder(node, resource, true)

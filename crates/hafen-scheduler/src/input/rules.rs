@@ -1,5 +1,6 @@
 //! Rules: whether a set of values or a location constraint applies here and now.
 
+use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
@@ -22,6 +23,25 @@ pub(crate) struct RuleInput<'i> {
     pub(crate) agent: Option<(&'i str, &'i str, &'i str)>,
     /// Name and interval in milliseconds.
     pub(crate) operation: Option<(&'i str, u64)>,
+    /// The submatches of a location constraint's pattern. Empty without a pattern, or for a negated one.
+    pub(crate) submatches: &'i [String],
+}
+
+/// Replaces `%0` to `%9` in an attribute's name by the submatches of a constraint's pattern.
+pub(crate) fn with_submatches<'n>(name: &'n str, submatches: &[String]) -> Cow<'n, str> {
+    if submatches.is_empty() || !name.contains('%') {
+        return Cow::Borrowed(name);
+    }
+    let mut parts = name.split('%');
+    let mut expanded = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let number = part.chars().next().and_then(|sign| sign.to_digit(10));
+        match number.and_then(|number| submatches.get(number as usize)).zip(part.get(1..)) {
+            Some((submatch, rest)) => expanded.extend([submatch.as_str(), rest]),
+            None => expanded.extend(["%", part]),
+        }
+    }
+    Cow::Owned(expanded)
 }
 
 /// Collects the next moment at which a rule may change.
@@ -108,7 +128,7 @@ fn expression_holds(condition: Element<'_>, input: &RuleInput<'_>) -> bool {
         return false;
     };
     let Some(attributes) = input.node_attributes else { return false };
-    let actual = attributes.get(attribute).map(String::as_str);
+    let actual = attributes.get(&*with_submatches(attribute, input.submatches)).map(String::as_str);
     let literal = condition.attribute("value");
     let lookup = |table: Option<&BTreeMap<String, String>>| {
         literal.and_then(|name| table.and_then(|values| values.get(name).cloned()))

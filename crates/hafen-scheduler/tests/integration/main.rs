@@ -8,4 +8,5 @@ mod explain;
 mod joined;
 mod migration;
 mod parameters;
+mod patterns;
 mod remote;

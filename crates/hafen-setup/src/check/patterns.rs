@@ -15,7 +15,7 @@ pub(super) fn judge(cib: &Cib, lines: &mut Lines) {
                     format!("the constraint {id} has no effect, since its pattern cannot be read: {why}");
                 lines.warning(Topic::Protection, what, format!("Correct it with {edit}"));
             }
-            Ok(pattern) if pattern.is_extended() => {
+            Ok(pattern) if pattern.is_extended() || uses_submatches(constraint) => {
                 let all = cib.top_resources().map(|one| one.id().to_owned());
                 let selected: Vec<String> = all.filter(|one| pattern.find(one).is_some()).collect();
                 if !selected.is_empty() {
@@ -35,6 +35,16 @@ pub(super) fn judge(cib: &Cib, lines: &mut Lines) {
     }
 }
 
+/// Whether a rule has `%1` or the like in an attribute's name. The first releases did not replace those.
+fn uses_submatches(constraint: Element<'_>) -> bool {
+    let names = constraint
+        .descendants()
+        .filter_map(|one| one.attribute("score-attribute").or(one.attribute("attribute")));
+    names
+        .flat_map(|name| name.split('%').skip(1))
+        .any(|rest| rest.starts_with(|sign: char| sign.is_ascii_digit()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::super::{Situation, judge};
@@ -45,7 +55,9 @@ mod tests {
         let ban = |id, pattern| {
             format!(r#"<rsc_location id="{id}" rsc-pattern="{pattern}" node="a" score="-INFINITY"/>"#)
         };
-        let bans = [ban("plain", "^web"), ban("group", "^(web|db)"), ban("broken", "(web")].concat();
+        let submatch = r#"<rsc_location id="submatch" rsc-pattern="^w(.*)"><rule id="r" score-attribute="has-%1"/></rsc_location>"#.to_owned();
+        let bans =
+            [ban("plain", "^web"), ban("group", "^(web|db)"), ban("broken", "(web"), submatch].concat();
         let xml = format!(
             r#"<cib><configuration><resources><primitive id="web" class="ocf" provider="pacemaker" type="Dummy"/></resources>
             <constraints>{bans}</constraints></configuration></cib>"#
@@ -54,7 +66,7 @@ mod tests {
         let found: Vec<_> =
             lines.iter().filter_map(|line| line.what.strip_prefix("the constraint ")).collect();
         assert!(
-            matches!(found[..], [other, one] if one.starts_with("group applies to web") && other.starts_with("broken has no")),
+            matches!(found[..], [other, one, last] if one.starts_with("group applies to web") && last.starts_with("submatch applies") && other.starts_with("broken has no")),
             "{found:?}"
         );
     }
