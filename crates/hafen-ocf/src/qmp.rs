@@ -190,7 +190,7 @@ impl Qmp {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
     use std::os::unix::net::UnixListener;
     use std::thread::JoinHandle;
@@ -200,7 +200,11 @@ mod tests {
     }
 
     /// A QEMU that says these lines after each line that it hears, and then hangs up.
-    fn scripted(path: &Path, greeting: &'static str, answers: &'static [&'static str]) -> JoinHandle<()> {
+    pub(crate) fn scripted(
+        path: &Path,
+        greeting: &'static str,
+        answers: &'static [&'static str],
+    ) -> JoinHandle<()> {
         let listener = UnixListener::bind(path).expect("bind");
         thread::spawn(move || {
             let (mut stream, _) = listener.accept().expect("accept");

@@ -309,15 +309,14 @@ fn await_loaded(instance: &Instance, deadline: Deadline) -> Result<Qmp, AgentErr
     }
 }
 
+/// Resumes the VM. Fails only if it has certainly not run, because the source then resumes its own copy.
+/// Without an answer, the VM may have written to its disks already, and the source's memory would not match them.
 fn run_guest(qmp: &mut Qmp, deadline: Deadline) -> Result<(), AgentError> {
-    let failed =
-        |error: QmpError| AgentError::generic(format!("QEMU on the target cannot run the guest: {error}"));
-    qmp.execute("cont", Value::Null, deadline).map_err(failed)?;
-    match qmp.run_state(deadline).map_err(failed)?.as_str() {
-        "paused" | "prelaunch" | "inmigrate" => {
-            Err(AgentError::generic("QEMU on the target keeps the guest paused"))
+    match qmp.execute("cont", Value::Null, deadline) {
+        Err(error @ QmpError::Refused { .. }) => {
+            Err(AgentError::generic(format!("QEMU on the target cannot run the guest: {error}")))
         }
-        _ => Ok(()),
+        Ok(_) | Err(_) => Ok(()),
     }
 }
 
@@ -329,5 +328,27 @@ fn resume_committed(instance: &Instance) {
         && let Err(error) = qmp.execute("cont", Value::Null, deadline)
     {
         eprintln!("WARNING: receiver: {}: cannot resume the guest: {error}", instance.name());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::qmp::tests::scripted;
+
+    #[test]
+    fn a_vm_that_may_have_run_is_never_given_back_to_its_source() {
+        const DONE: &str = "{\"return\": {}}\n";
+        const REFUSED: &str = "{\"error\": {\"class\": \"GenericError\", \"desc\": \"no lock\"}}\n";
+        let cases: [(&[&str], bool); 3] =
+            [(&[DONE, ""], true), (&[DONE, DONE], true), (&[DONE, REFUSED], false)];
+        for (answers, is_committed) in cases {
+            let folder = tempfile::tempdir().expect("folder");
+            let (path, deadline) = (folder.path().join("q"), Deadline::after(SERVICE_LIMIT));
+            let server = scripted(&path, "{\"QMP\": {}}\n", answers);
+            let mut qmp = Qmp::connect(&path, deadline).expect("connects");
+            assert_eq!(run_guest(&mut qmp, deadline).is_ok(), is_committed, "{answers:?}");
+            server.join().expect("server");
+        }
     }
 }
