@@ -183,6 +183,22 @@ pub(super) fn answer(host: &Host, name: &str, act: &Act) -> Result<(), SetupErro
     }
 }
 
+/// Has the loser discard its changes, and returns whether the copies have connected. Otherwise the permission is withdrawn, also
+/// after an error: DRBD would keep it, and discard whatever the loser has at a later connection.
+fn discard(
+    keep: &str,
+    loser: &str,
+    mut send: impl FnMut(&str, Act) -> Result<(), SetupError>,
+    await_connection: impl FnOnce() -> Result<bool, SetupError>,
+) -> Result<bool, SetupError> {
+    send(loser, Act::Discard)?;
+    let connected = send(keep, Act::Offer).and_then(|()| await_connection());
+    if !matches!(connected, Ok(true)) {
+        send(loser, Act::Withdraw)?;
+    }
+    connected
+}
+
 /// `hafen storage resolve`: makes one host's copy the one that counts. Run it on one of the two hosts. Returns what follows.
 pub fn resolve(host: &Host, name: &str, keep: &str) -> Result<String, SetupError> {
     let peer = peer(host, name)?;
@@ -212,11 +228,8 @@ pub fn resolve(host: &Host, name: &str, keep: &str) -> Result<String, SetupError
             "The copy on {keep} is in use again. If {loser} comes back with other data, that is told as a split brain."
         ));
     }
-    order(host, loser, name, Act::Discard)?;
-    order(host, keep, name, Act::Offer)?;
-    if !awaited(name, Replica::is_connected)?.is_connected() {
-        // The word to discard must not outlast this command.
-        order(host, loser, name, Act::Withdraw)?;
+    let send = |to: &str, act| order(host, to, name, act).map(drop);
+    if !discard(keep, loser, send, || Ok(awaited(name, Replica::is_connected)?.is_connected()))? {
         return Err(SetupError::unreachable(
             format!("the copies of {name} do not connect. Nothing was discarded"),
             "Check the replication network, and `dmesg` on both hosts",
@@ -224,4 +237,26 @@ pub fn resolve(host: &Host, name: &str, keep: &str) -> Result<String, SetupError
     }
     outdated::decide(host, name, keep, loser)?;
     Ok(format!("{loser} gets the data of {keep}. `hafen status` shows the progress."))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_permission_to_discard_ends_unless_the_copies_connect() {
+        let failed = || SetupError::state("no answer", "");
+        for (is_reached, connected) in
+            [(true, Some(true)), (true, Some(false)), (true, None), (false, Some(true))]
+        {
+            let mut is_withdrawn = false;
+            let send = |to: &str, act| {
+                is_withdrawn |= to == "host2" && matches!(act, Act::Withdraw);
+                if to == "host2" || is_reached { Ok(()) } else { Err(failed()) }
+            };
+            let outcome = discard("host1", "host2", send, || connected.ok_or_else(failed)).ok();
+            assert_eq!(outcome, connected.filter(|_| is_reached));
+            assert_eq!(is_withdrawn, outcome != Some(true));
+        }
+    }
 }
