@@ -59,7 +59,11 @@ impl Shell {
         }
         match self.dispatcher.drill(&self.node, request, host.as_deref()) {
             Ok(()) => drop(self.words.insert(request, word)),
-            Err(_) => self.word_counts(request, word),
+            // Without the check, a wrong confirmation could run a VM twice.
+            Err(message) => {
+                let mend = "The fence devices are checked first. Try again in a moment".to_owned();
+                self.reply(request, Reply::Failed(Failure { kind: "busy".to_owned(), message, mend }));
+            }
         }
     }
 
