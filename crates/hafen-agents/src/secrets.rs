@@ -82,13 +82,13 @@ pub(crate) fn prepare(
     parameters: &mut BTreeMap<String, String>,
     stops: bool,
 ) -> Result<Secrets, Box<NotStarted>> {
-    let hidden = match reveal(folder, resource, parameters) {
-        Ok(hidden) => hidden,
-        Err(_) if stops => BTreeMap::new(),
-        Err(reason) => {
-            return Err(Outcome::not_run(OcfExitCode::NOT_CONFIGURED, OpStatus::Error, reason).into());
-        }
-    };
+    let mut hidden = parameters.clone();
+    hidden.retain(|_, value| value == IN_FILE);
+    if let Err(reason) = reveal(folder, resource, parameters)
+        && !stops
+    {
+        return Err(Outcome::not_run(OcfExitCode::NOT_CONFIGURED, OpStatus::Error, reason).into());
+    }
     Ok(Secrets::of(parameters, &hidden))
 }
 
@@ -143,6 +143,11 @@ mod tests {
         let hidden = reveal(folder.path(), "a", &mut all).expect("it is there");
         assert_eq!(all, parameters(&[("user", "geheim"), ("ip", "x")]));
         assert_eq!(Secrets::of(&all, &hidden).mask("geheim x"), "****** x");
+        let mut all = parameters(&[("user", "lrm://"), ("missing", "lrm://")]);
+        let Ok(secrets) = prepare(folder.path(), "a", &mut all, true) else {
+            panic!("a stop needs no secret")
+        };
+        assert_eq!(secrets.mask("geheim"), "******", "a missing file does not unmask the others");
         fs::write(own.join("user.sign"), "e8636ea013e682faf61f56ce1cb1ab5d").expect("written");
         let mut all = parameters(&[("user", "lrm://")]);
         assert!(reveal(folder.path(), "a", &mut all).expect_err("another").contains("MD5"));
