@@ -110,7 +110,8 @@ impl Shell {
         let (asked, preferences) = (settings.clone(), Preferences::load());
         let mut settings = settings;
         preferences.apply(&mut settings);
-        let manner = Manner { yes: settings.yes, tells_scripts: true, ..Manner::default() };
+        let manner =
+            Manner { yes: settings.yes, is_forced: settings.force, tells_scripts: true, ..Manner::default() };
         Self {
             settings,
             asked,
@@ -299,7 +300,8 @@ impl Shell {
         if let Some(command) = level.command(plain) {
             if let Err(exit) = (command.act)(self, rest) {
                 // What follows in a file is meant for the copy, and not for what is in use.
-                let chooses = std::ptr::eq(level, &CIB) && matches!(command.words, ["use" | "new", ..]);
+                let chooses =
+                    std::ptr::eq(level, &CIB) && matches!(command.words, ["use" | "new" | "import", ..]);
                 return if chooses && self.mode == Mode::Script { Ok(Flow::Fail(exit)) } else { Err(exit) };
             }
             // Elsewhere nothing is set going: a commit waits itself.

@@ -13,7 +13,7 @@ use hafen_scheduler::{execution_status, exit_status};
 
 use super::super::options::{Given, OUTPUT_AS};
 use super::super::output::{self, CrmExit, Failed, Printed};
-use super::super::source;
+use super::super::{crm_node, source};
 use super::actions::impossible;
 use super::{AGENT, CLASS, FORCE_CHECK, PARAMETER, PROVIDER, VALIDATE, Wanted};
 
@@ -90,7 +90,11 @@ pub(crate) fn of_resource(how: &Call<'_>, wanted: &Wanted, cib: &Cib) -> Result<
         return Err(impossible(vec![note], CrmExit::Unimplemented));
     }
     let changes = matches!(how.task, Task::Start | Task::Promote | Task::Demote);
-    if changes && resource.is_clone && !how.is_forced && !wanted.active().is_empty() {
+    let is_unsafe = || match resource.is_clone {
+        true => !wanted.active().is_empty(),
+        false => hafen_vm::virtual_machine(cib, &resource.id).is_some() && is_active_elsewhere(wanted),
+    };
+    if changes && !how.is_forced && is_unsafe() {
         let note = format!(
             "It is not safe to {action} {} here: the cluster claims it is already active\nTry setting target-role=Stopped \
              first or specifying the force option",
@@ -111,6 +115,12 @@ pub(crate) fn of_resource(how: &Call<'_>, wanted: &Wanted, cib: &Cib) -> Result<
         call.parameters.insert(name.clone(), value.clone());
     }
     run(how, call, Some(&wanted.name), &overrides, printed)
+}
+
+/// Whether the cluster has a resource running on another host than this one.
+fn is_active_elsewhere(wanted: &Wanted) -> bool {
+    let here = source::Source::open().ok().and_then(|mut source| crm_node::own_host(source.daemon()?).ok());
+    wanted.active().iter().any(|(host, _)| here.as_ref().is_none_or(|here| *host != here.name))
 }
 
 /// Asks an agent about parameters that belong to no resource.

@@ -255,3 +255,26 @@ fn of_several_to_restart_all_are_known_before_the_first_stops() {
     let said = run("crm resource restart d1 hots2", None);
     assert!(!said.has_changed && said.status == 1 && said.text.contains("hots2"), "{said:?}");
 }
+
+#[test]
+fn a_vm_that_runs_on_another_host_is_not_started_past_the_cluster() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let file = folder.path().join("cib.xml");
+    let agent = r#"id="vm" class="ocf" provider="hafen" type="libvirt""#;
+    let cib = format!(
+        r#"<cib validate-with="pacemaker-4.0" epoch="1" num_updates="0" admin_epoch="0" have-quorum="1"><configuration><crm_config/>
+        <nodes><node id="1" uname="other"/></nodes><resources><primitive {agent}/></resources><constraints/></configuration>
+        <status><node_state id="1" uname="other" in_ccm="true" crmd="online" join="member" expected="member"><lrm id="1"><lrm_resources>
+        <lrm_resource {agent}><lrm_rsc_op id="vm_last_0" operation="start" call-id="1" rc-code="0" op-status="0" interval="0"
+        transition-key="1:1:0:u" transition-magic="0:0;1:1:0:u"/></lrm_resource></lrm_resources></lrm></node_state></status></cib>"#
+    );
+    std::fs::write(&file, cib).expect("written");
+    let mut start = std::process::Command::new(env!("CARGO_BIN_EXE_hafen"));
+    let done = start
+        .env("CIB_file", &file)
+        .args(["crm_resource", "--force-start", "-r", "vm"])
+        .output()
+        .expect("run");
+    let errors = String::from_utf8_lossy(&done.stderr);
+    assert!(done.status.code() == Some(107) && errors.contains("not safe to force-start vm"), "{done:?}");
+}

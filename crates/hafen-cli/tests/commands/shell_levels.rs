@@ -74,6 +74,10 @@ fn a_copy_is_not_lost_and_not_left_with_changes() {
     let said = cluster.script("configure\nproperty batch-limit=7\ncib use one\n");
     assert!(said.status == 1 && said.err.contains("standard input:3: error: there are changes"), "{said:?}");
     assert_eq!(cluster.cib(), before);
+    for choice in ["use missing", "import missing.xml"] {
+        assert_ne!(cluster.script(&format!("cib {choice}\nconfigure property batch-limit=7\n")).status, 0);
+        assert_eq!(cluster.cib(), before, "what follows `cib {choice}` is meant for the copy");
+    }
     // A copy with errors is committed by force alone.
     cluster.done("-F -c one configure primitive p ocf:pacemaker:Dummy");
     let said = cluster.crm("cib commit one");
