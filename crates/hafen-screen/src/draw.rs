@@ -148,7 +148,7 @@ fn glance(screen: &Screen, paper: &mut Paper<'_>) {
 /// What came of something, or what is awaited.
 fn note(screen: &Screen) -> Option<(Condition, String)> {
     match &screen.mode {
-        Mode::Wait { what } => Some((Condition::Busy, format!("{what} ... (Esc: cancel)"))),
+        Mode::Wait { what } => Some((Condition::Busy, format!("{what} ... (Esc: stop waiting)"))),
         _ => screen.notice.clone(),
     }
 }

@@ -156,8 +156,8 @@ impl TokenStore {
         self.clean(now)?;
         if self.entries()?.len() >= TOKENS_MAXIMUM {
             return Err(SetupError::state(
-                format!("{TOKENS_MAXIMUM} tokens of this host are still good"),
-                format!("Wait until they end, or delete files of {}", self.folder.display()),
+                format!("{TOKENS_MAXIMUM} tokens of this host are valid, or have expired within a day"),
+                format!("Wait, or delete files of {}", self.folder.display()),
             ));
         }
         let lifetime = lifetime_seconds.clamp(1, LIFETIME_SECONDS_MAXIMUM);
