@@ -11,6 +11,8 @@ use hafen_protocol::remote::{ORDER, STATUS_LINE};
 
 /// No more is told of a line that an agent did not mark as its reason.
 const REASON_CHARACTERS_MAXIMUM: usize = 200;
+/// An order that is too large for the executor keeps only the options up to this length.
+const SHORT_VALUE_BYTES_MAXIMUM: usize = 256;
 /// What stands for an agent of a class that is not run here: it is installed nowhere, so that every operation of it ends
 /// with "not installed" instead of never.
 const UNSUPPORTED_AGENT: &str = "class-not-supported";
@@ -34,6 +36,30 @@ fn op_status(order: &Execute, end: &wire::End) -> i32 {
 /// # Errors
 /// When the agent's name is none, in a sentence.
 pub fn to_operation(order: &Execute) -> Result<wire::Operation, String> {
+    let operation = convert(order)?;
+    if fits(&operation) {
+        return Ok(operation);
+    }
+    // The executor would drop the connection, and the host would be fenced for an operation that never ends.
+    // It fails like an agent that is not installed instead.
+    let mut short = Execute { parameters: BTreeMap::new(), ..order.clone() };
+    short.meta.retain(|_, value| value.len() <= SHORT_VALUE_BYTES_MAXIMUM);
+    Ok(wire::Operation { agent: unsupported_agent()?, meta: BTreeMap::new(), ..convert(&short)? })
+}
+
+/// Whether the executor accepts an operation of this size, with room for what the daemon adds to a bundle's.
+fn fits(operation: &wire::Operation) -> bool {
+    let limit = wire::OPERATION_LENGTH_LIMIT_BYTES - 1024;
+    // The other fields repeat parts of `user_data`, so a short one needs no measuring.
+    operation.user_data.len() < limit / 8
+        || serde_json::to_vec(operation).is_ok_and(|json| json.len() <= limit)
+}
+
+fn unsupported_agent() -> Result<AgentName, String> {
+    AgentName::new("ocf", Some("hafen"), UNSUPPORTED_AGENT).map_err(|error| error.to_string())
+}
+
+fn convert(order: &Execute) -> Result<wire::Operation, String> {
     let (mut meta, mut timeout_ms) = (order.meta.clone(), order.timeout_ms);
     let named = if calls_a_node(order) {
         let bare = Execute { parameters: BTreeMap::new(), ..order.clone() };
@@ -46,8 +72,7 @@ pub fn to_operation(order: &Execute) -> Result<wire::Operation, String> {
     } else {
         AgentName::new(&order.class, order.provider.as_deref(), &order.agent).ok()
     };
-    let refuses = || AgentName::new("ocf", Some("hafen"), UNSUPPORTED_AGENT);
-    let agent = named.map_or_else(refuses, Ok).map_err(|error| error.to_string())?;
+    let agent = named.map_or_else(unsupported_agent, Ok)?;
     Ok(wire::Operation {
         resource: order.executor_name(),
         agent,
@@ -148,6 +173,21 @@ mod tests {
         let agent = |place| to_operation(&order(place)).expect("an operation").agent.kind;
         assert_eq!(agent(""), "qemu");
         assert_eq!(agent(r#""place":"remote1","#), REMOTE_CALL);
+
+        // An order that the executor would not accept fails, and runs no agent.
+        for (bytes, wanted) in [(30_000, "qemu"), (33_000, UNSUPPORTED_AGENT)] {
+            let large = BTreeMap::from([("definition".to_owned(), "x".repeat(bytes))]);
+            for order in
+                [Execute { parameters: large.clone(), ..order("") }, Execute { meta: large, ..order("") }]
+            {
+                let operation = to_operation(&order).expect("an operation");
+                assert!(
+                    serde_json::to_vec(&operation).expect("JSON").len() <= wire::OPERATION_LENGTH_LIMIT_BYTES
+                );
+                assert_eq!(operation.agent.kind, wanted);
+                assert_eq!(to_order(&operation).expect("an order").transition_key, order.transition_key);
+            }
+        }
     }
 
     #[test]

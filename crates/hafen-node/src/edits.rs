@@ -5,11 +5,15 @@ use std::collections::BTreeMap;
 use hafen_cib::Cib;
 use hafen_cib::checks::{self, Finding};
 use hafen_cib::secrets::MASK;
+use hafen_cib::views::Resource;
 use hafen_cib::xml::{Element, NodeId};
 use hafen_protocol::HostId;
 use hafen_protocol::client::{Edit, Failure, parse_fragment};
 use hafen_scheduler::second_starts;
-use hafen_vm::secrets;
+use hafen_vm::{DEFINITION, secrets};
+
+/// Limit of a resource's parameters and stored definition. An operation carries them twice, and the executor accepts 64 KiB.
+const RESOURCE_BYTES_MAXIMUM: usize = 28 << 10;
 
 /// Refuses what makes a configuration wrong that was not wrong before; old faults stand in nobody's way.
 pub(crate) fn check(before: &Cib, after: &Cib) -> Result<(), Failure> {
@@ -59,6 +63,34 @@ pub(crate) fn refuse_masks(before: &Cib, after: &Cib) -> Result<(), Failure> {
             pair.attribute("name").unwrap_or_default()
         ),
         "Give the real value, or use a copy that an administrator has saved",
+    ))
+}
+
+/// Refuses a change that makes a resource too large for its operations. They would all fail, also the stop.
+pub(crate) fn refuse_oversized(before: &Cib, after: &Cib) -> Result<(), Failure> {
+    // Each of these signs is escaped twice on its way.
+    let weight = |text: &str| {
+        text.len() + 2 * text.bytes().filter(|byte| matches!(byte, b'"' | b'\\' | ..b' ')).count()
+    };
+    let bytes = |resource: Resource<'_>| -> usize {
+        let pairs = resource
+            .instance_attributes()
+            .into_iter()
+            .chain(resource.meta(DEFINITION).map(|value| (DEFINITION, value)));
+        pairs.map(|(name, value)| weight(name) + weight(value) + r#""":"","#.len() * 2).sum()
+    };
+    let has_grown = |one: &Resource<'_>| {
+        let size = bytes(*one);
+        size > RESOURCE_BYTES_MAXIMUM && before.resource(one.id()).is_none_or(|old| bytes(old) < size)
+    };
+    let Some(resource) = after.primitives().find(has_grown) else { return Ok(()) };
+    Err(Failure::invalid(
+        format!(
+            "the parameters and the packed definition of {} are larger than {} KiB",
+            resource.id(),
+            RESOURCE_BYTES_MAXIMUM >> 10
+        ),
+        "Keep large values in a file on the hosts",
     ))
 }
 

@@ -4,6 +4,7 @@ mod advice;
 mod devices;
 mod edits;
 mod event;
+mod failure;
 mod report;
 mod rights;
 mod state;
@@ -16,6 +17,7 @@ pub use advice::Advice;
 pub use devices::{FailedDevice, failed_devices};
 pub use edits::{edited, parse_fragment, without_digests};
 pub use event::{Event, EventResult};
+pub use failure::Failure;
 pub use report::{
     FailedOperation, GapExtent, HostReport, LEFT_RUNNING, LinkReport, ProtectionGap, RemoteReport,
     ResourceReport, StatusReport, TransitionReport, UNDER_WAY_MAXIMUM, UNKNOWN,
@@ -466,25 +468,5 @@ impl FenceCheck {
     #[must_use]
     pub fn contradicting<'a>(host: &str, checks: &'a [FenceCheck]) -> Option<&'a FenceCheck> {
         checks.iter().find(|check| check.power_of(host) == Some(true))
-    }
-}
-
-/// What was wrong, where, and what to do.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Failure {
-    /// A stable word for programs (`no-quorum`, `not-found`, `invalid`, `permission`, `timeout`, `busy`, `no-coordinator`,
-    /// `unknown-outcome`).
-    pub kind: String,
-    /// What was wrong and where, in a sentence.
-    pub message: String,
-    /// What to do.
-    pub mend: String,
-}
-
-impl Failure {
-    /// A failure of the kind `invalid`.
-    #[must_use]
-    pub fn invalid(message: String, hint: &str) -> Self {
-        Self { kind: "invalid".to_owned(), message, mend: hint.to_owned() }
     }
 }

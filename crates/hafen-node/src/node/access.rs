@@ -2,7 +2,7 @@
 //! asks: what it then says to the others is its own. Only changes of the configuration are judged where they are made, at the
 //! coordinator.
 
-use hafen_cib::acl::{self, Access, Denied, Permissions, Rights, User};
+use hafen_cib::acl::{self, Access, Permissions, Rights, User};
 use hafen_cib::views::Resource;
 use hafen_cib::{Cib, Element};
 use hafen_protocol::client::{AttributeReport, Failure, Reply, Request, StatusReport, UserRight};
@@ -120,20 +120,8 @@ fn stamp_author(body: &mut Request, user: &str) {
     }
 }
 
-/// What a change of the configuration is refused with.
-pub(super) fn refused(denied: &Denied) -> Failure {
-    let mut failure = refusal_of(denied.summary());
-    failure.mend += &format!(", or the right to {} {}", denied.act, denied.place);
-    failure
-}
-
 fn refusal(user: &User, what: &str) -> Failure {
-    refusal_of(format!("{} may not {what}", user.name))
-}
-
-fn refusal_of(message: String) -> Failure {
-    let mend = "An administrator can grant a role with `hafen user add`".to_owned();
-    Failure { kind: "permission".to_owned(), message, mend }
+    Failure::not_permitted(format!("{} may not {what}", user.name))
 }
 
 /// What one user may do with the CIB as it is.
@@ -223,7 +211,7 @@ impl<'a> Judge<'a> {
             (true, Some(_)) => acl::allowed(&with(None), &after, self.user),
             (true, None) => acl::allowed(self.live, &with(Some("")), self.user),
         };
-        verdict.map_err(|denied| refused(&denied))
+        verdict.map_err(|denied| Failure::from(&denied))
     }
 
     /// Whether the user sees a transient attribute. One whose value does not count yet is no part of the CIB.

@@ -254,7 +254,8 @@ fn latest(status: &HostStatus, name: &str) -> Option<String> {
 
 /// `value++` and `value+=2` add to the number that the attribute has; anything else is the value itself.
 fn expanded(name: &str, value: &str, current: Option<&str>) -> String {
-    let added = match value.strip_prefix(name).or_else(|| value.strip_prefix("value")) {
+    let operator = |prefix: &str| value.strip_prefix(prefix).filter(|rest| rest.starts_with('+'));
+    let added = match operator(name).or_else(|| operator("value")) {
         Some("++") => Some(1),
         Some(rest) => rest.strip_prefix("+=").and_then(|number| number.parse::<i64>().ok()),
         None => None,

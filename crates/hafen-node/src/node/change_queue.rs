@@ -10,8 +10,8 @@ use hafen_protocol::MemberId;
 use hafen_protocol::client::{self, Edit, Failure};
 use hafen_protocol::message::{Change, ChangeAsked, Lineage, Message, Requester, WantedChange};
 
+use super::Node;
 use super::changes::no_quorum;
-use super::{Node, access};
 use crate::edits;
 
 /// At most so many requests come together in one change.
@@ -136,6 +136,7 @@ impl Node {
         }
         next.set_version(version);
         edits::check(base, &next).map_err(|failure| (None, failure))?;
+        edits::refuse_oversized(base, &next).map_err(|failure| (None, failure))?;
         let patchset = Patchset::diff(base, &next);
         let result_digest = next.refresh_digest();
         let mut proof = base.clone();
@@ -189,7 +190,7 @@ impl Node {
         let mut next = super::without_status(next);
         edits::refuse_masks(&before, &next)?;
         if let Some(user) = restricted {
-            acl::allowed(&before, &next, user).map_err(|denied| access::refused(&denied))?;
+            acl::allowed(&before, &next, user).map_err(|denied| Failure::from(&denied))?;
         }
         edits::ensure_nodes(&mut next, &self.replica.configured);
         stamp_author(asking, &mut next, &before, &self.replica.uname(member.host));

@@ -397,7 +397,7 @@ impl Node {
         let id = resource.split_once(':').map_or(resource, |(id, _)| id);
         cib.property_boolean("maintenance-mode")
             || cib.configured_node(&record.uname).is_some_and(|node| node.is_maintenance())
-            || transient.is_some_and(|value| value == "on" || value == "true")
+            || transient.is_some_and(|value| hafen_cib::values::parse_boolean(value) == Some(true))
             || cib.resource(id).is_some_and(|resource| resource.meta_boolean("maintenance"))
     }
 

@@ -118,10 +118,8 @@ impl Node {
     fn host_report(&self, host: HostId, record: &HostRecord) -> HostReport {
         let permanent = self.node_attributes(&record.uname);
         let has = |name: &str| {
-            permanent
-                .get(name)
-                .or_else(|| record.status.attributes.get(name))
-                .is_some_and(|value| value == "on" || value == "true")
+            let mut values = permanent.get(name).into_iter().chain(record.status.attributes.get(name));
+            values.any(|value| hafen_cib::values::parse_boolean(value) == Some(true))
         };
         let hangs = self.membership.silent.contains(&host);
         let (state, reason) = match &record.state {
@@ -263,10 +261,11 @@ impl Node {
                 **name == id || name.strip_prefix(&id).is_some_and(|rest| rest.starts_with(':'))
             });
             for (_, history) in its {
-                if history::is_active(history) {
+                // Nobody knows how an operation on a lost host has ended.
+                let may_have_started = || history.pending.values().any(|order| order.task != "monitor");
+                if history::is_active(history) || may_have_started() && self.is_lost(place.name) {
                     hosts.push(place.name.to_owned());
                 }
-                // Nobody knows how an operation on a lost host has ended.
                 if let Some(order) = history.pending.values().next().filter(|_| !self.is_lost(place.name)) {
                     doing = Some(order.task.clone());
                 }

@@ -77,6 +77,10 @@ fn without_a_time_a_value_counts_now() {
     world.ask(1, set("now", Some("value++"), None));
     world.ask(1, set("now", Some("now+=5"), None));
     world.until("it is seven", |world| counts(world, 1, "now").as_deref() == Some("7"));
+    world.ask(1, set("val", Some("value++"), None));
+    world.until("a name that `value` begins with counts too", |world| {
+        counts(world, 1, "val").as_deref() == Some("1")
+    });
     world.ask(1, set("now", None, None));
     world.until("it is gone", |world| counts(world, 1, "now").is_none());
     assert!(query(&mut world, "now").is_empty());
@@ -181,4 +185,19 @@ fn the_attributes_of_a_host_are_limited() {
     assert_eq!(taken, 34);
     assert!(is_taken(set("a0", Some(&large), None)), "it replaces a value");
     assert!(is_taken(set("a0", None, None)) && is_taken(set("new", Some(&large), None)));
+}
+
+#[test]
+fn the_status_reads_standby_and_maintenance_as_the_scheduler_does() {
+    let mut world = cluster();
+    let state = |world: &mut World, host: &str| {
+        world.status(3).hosts.into_iter().find(|one| one.name == host).expect("a host").state
+    };
+    for (host, name, value) in [("host1", "standby", "off"), ("host2", "maintenance", "1")] {
+        let edit = Edit::NodeAttribute { node: host.into(), name: name.into(), value: Some(value.into()) };
+        crate::recovery::change(&mut world, edit);
+    }
+    world.ask(1, set("standby", Some("Yes"), None));
+    world.pass(5_000);
+    assert_eq!([state(&mut world, "host1"), state(&mut world, "host2")], ["standby", "maintenance"]);
 }

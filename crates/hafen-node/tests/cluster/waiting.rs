@@ -1,7 +1,7 @@
 //! The status, previews and explanations name what a resource waits for, and agree with what the cluster does.
 
 use hafen_cib::Cib;
-use hafen_protocol::client::{Edit, Reply, Request, edited};
+use hafen_protocol::client::{Edit, Reply, Request, ResourceState, edited};
 use hafen_scheduler::{Preview, preview};
 
 use crate::recovery::{cluster, count, move_to, set_role, stop_slowly, with_unfenceable_host};
@@ -122,4 +122,24 @@ fn every_host_logs_a_recovery_as_a_consequence_of_the_fencing() {
         });
         assert_eq!(start.expect("a start").causes.last(), Some(&fencing.number), "on {host}");
     }
+}
+
+/// The state of `c` after host3 was lost during its start or stop, and cannot be fenced.
+fn state_after_loss_during(task: &str) -> ResourceState {
+    let mut world = cluster("");
+    world.agents.slow.insert(("c".to_owned(), task.to_owned()), 300_000);
+    set_role(&mut world, "c", "Stopped");
+    world.pass(2_000);
+    if task == "start" {
+        set_role(&mut world, "c", "Started");
+        world.pass(2_000);
+    }
+    assert!(world.ran.contains(&(3, task.to_owned(), "c".to_owned())), "{}", world.story());
+    let report = with_unfenceable_host(world).status(2).resources.into_iter().find(|one| one.id == "c");
+    report.expect("c is configured").resource_state()
+}
+
+#[test]
+fn a_resource_with_an_operation_pending_on_a_lost_host_is_unknown() {
+    assert_eq!(["stop", "start"].map(state_after_loss_during), [ResourceState::Unknown; 2]);
 }
