@@ -288,6 +288,8 @@ fn carry_out(
             failed = refusal.answer();
             refused(&refusal)
         })?;
+        // The input may have been saved by somebody who may not read secrets.
+        hafen_vm::secrets::restore(&before, cib);
         if cib.version() < before.version() {
             return Err(refused(&Refusal::Older));
         }

@@ -2,8 +2,10 @@
 //! is interrupted or protection is lost, whoever sits at the terminal is asked.
 
 use std::io::{IsTerminal, Write};
+use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 
+use hafen_cib::acl::User;
 use hafen_cib::{Cib, Element, Version};
 use hafen_operations::{Consent, danger, named_parts};
 use hafen_scheduler::{Consequence, Preview};
@@ -21,6 +23,8 @@ const NAMES_MAXIMUM: usize = 10;
 pub struct Manner {
     /// The answer is yes, and nobody is asked.
     pub yes: bool,
+    /// Maintenance mode may end although a lost host is then fenced.
+    pub is_forced: bool,
     /// Where nobody can be asked, what is interrupted is told on stderr. Pacemaker's own tools say nothing there, as ever.
     pub tells_scripts: bool,
     /// The resources that the command names: to interrupt these is what it was told to do.
@@ -28,7 +32,8 @@ pub struct Manner {
 }
 
 /// The manner of the tools in this process.
-static MANNER: Mutex<Manner> = Mutex::new(Manner { yes: false, tells_scripts: false, named: Vec::new() });
+static MANNER: Mutex<Manner> =
+    Mutex::new(Manner { yes: false, is_forced: false, tells_scripts: false, named: Vec::new() });
 
 /// Has the tools of this process behave in a manner until what this gives is dropped.
 #[must_use]
@@ -42,7 +47,18 @@ pub(super) fn behave(manner: Manner) -> Until {
 pub(super) fn acting_on<'a>(resources: impl IntoIterator<Item = &'a str>, is_forced: bool) -> Until {
     let manner = present();
     let named = resources.into_iter().map(str::to_owned).collect();
-    behave(Manner { yes: manner.yes || is_forced, named, ..manner })
+    behave(Manner { yes: manner.yes || is_forced, is_forced: manner.is_forced || is_forced, named, ..manner })
+}
+
+/// The user who runs this process, with the groups that the system has for them now.
+pub fn caller() -> std::io::Result<User> {
+    let id = |arguments: &[&str]| -> std::io::Result<Vec<String>> {
+        let output = Command::new("id").args(arguments).output()?.stdout;
+        Ok(String::from_utf8_lossy(&output).split_terminator('\0').map(str::to_owned).collect())
+    };
+    let name = id(&["-unz"])?.concat();
+    let groups = [id(&["-gnz"])?, id(&["-Gnz", "--", &name])?].concat();
+    Ok(User { name, groups })
 }
 
 /// The manner that holds again when this is dropped.
@@ -110,6 +126,14 @@ impl Consent for Asks {
 
     fn agrees(&mut self, before: &Cib, preview: &Preview) -> bool {
         permits(before, preview, &self.manner())
+    }
+
+    fn may_fence(&self) -> bool {
+        self.manner().is_forced
+    }
+
+    fn user(&self) -> Option<User> {
+        if rustix::process::geteuid().is_root() { None } else { caller().ok() }
     }
 }
 

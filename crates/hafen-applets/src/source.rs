@@ -293,6 +293,7 @@ impl From<Failure> for Failed {
             | Failure::Mistakes(_)
             | Failure::Silent(_)
             | Failure::NoCapacity(_)
+            | Failure::WouldFence(_)
             | Failure::NothingToUndo => Failed::new(CrmExit::Error, failure.to_string()),
             Failure::TooLate | Failure::NoTime(_) | Failure::NoMachine(_) | Failure::NotPrimitive(_) => {
                 Failed::usage(failure.to_string())

@@ -11,7 +11,8 @@ use hafen_protocol::client::Edit;
 use hafen_scheduler::{Preview, preview};
 
 use crate::capacity::admit;
-use crate::consent::{Consent, Unasked, reconfigured};
+use crate::consent::{Consent, Unasked, fencings_after_maintenance, reconfigured};
+use crate::rights::refuse_beyond_role;
 use crate::validity::{count, fault, stays_valid};
 use crate::{Failure, Named, Refusal};
 
@@ -236,7 +237,7 @@ impl Cluster {
                         return Ok(value);
                     }
                     if checks != Checks::None {
-                        admit(client, &before, &after)?;
+                        check(client, self.consent.as_ref(), &before, &after)?;
                     }
                     // Once is enough where other changes come first.
                     if std::mem::take(&mut is_asked) && !agreed(client, self.consent.as_mut(), &after) {
@@ -273,12 +274,12 @@ impl Cluster {
         let may_need_capacity = |edit: &Edit| {
             !matches!(edit, Edit::Property { .. } | Edit::NodeAttribute { .. } | Edit::Delete { .. })
         };
-        if self.consent.is_asked() || edits.iter().any(may_need_capacity) {
+        if self.consent.is_asked() || !self.consent.may_fence() || edits.iter().any(may_need_capacity) {
             let before = client.cib(false).ok().and_then(|xml| Cib::parse(&xml).ok());
             // What cannot be made, the daemon refuses with the reason.
             let after: Option<Cib> = before.as_ref().and_then(|before| edited(before).ok());
             if let Some((before, after)) = before.as_ref().zip(after.as_ref()) {
-                admit(client, before, after)?;
+                check(client, self.consent.as_ref(), before, after)?;
             }
             if after.is_some_and(|after| !agreed(client, self.consent.as_mut(), &after)) {
                 return Err(Failure::Declined);
@@ -302,15 +303,34 @@ impl Cluster {
     }
 }
 
+/// The refusals of a change to a running cluster. They come before any preview or question.
+fn check(client: &mut Client, consent: &dyn Consent, before: &Cib, after: &Cib) -> Result<(), Failure> {
+    if consent.is_asked() {
+        refuse_beyond_role(before, after, consent)?;
+    }
+    if !consent.may_fence() {
+        let preview = || live_preview(client, after).map(|(_, preview)| preview);
+        if let Some(fencing) = fencings_after_maintenance(before, after, preview).into_iter().next() {
+            return Err(Failure::WouldFence(fencing));
+        }
+    }
+    admit(client, before, after)
+}
+
+/// The cluster with its status, and what a changed configuration leads to. `None` if the user may not read that.
+fn live_preview(client: &mut Client, after: &Cib) -> Option<(Cib, Preview)> {
+    let before = Cib::parse(&client.cib(true).ok()?).ok()?;
+    let preview = preview(&before, &reconfigured(&before, after), now());
+    Some((before, preview))
+}
+
 /// Whether whoever is asked agrees to a changed configuration of a running cluster.
 fn agreed(client: &mut Client, consent: &mut dyn Consent, after: &Cib) -> bool {
     if !consent.is_asked() {
         return true;
     }
     // Who may not read all of it may still be permitted to change it: that is for the daemon to judge.
-    let Some(before) = client.cib(true).ok().and_then(|xml| Cib::parse(&xml).ok()) else { return true };
-    let preview = preview(&before, &reconfigured(&before, after), now());
-    consent.agrees(&before, &preview)
+    live_preview(client, after).is_none_or(|(before, preview)| consent.agrees(&before, &preview))
 }
 
 /// Seconds since the Unix epoch.

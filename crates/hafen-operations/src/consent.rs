@@ -1,5 +1,6 @@
 //! Whoever is asked before a change of a running cluster counts, and what they are asked about.
 
+use hafen_cib::acl::User;
 use hafen_cib::{Cib, Element};
 use hafen_scheduler::{Consequence, Extent, Preview};
 
@@ -10,9 +11,15 @@ pub trait Consent: Send {
 
     /// Whether a change may be made that leads to this. `before` is the cluster with its status.
     fn agrees(&mut self, before: &Cib, preview: &Preview) -> bool;
+
+    /// Whether a change may end maintenance mode although a lost host is then fenced.
+    fn may_fence(&self) -> bool;
+
+    /// The user who makes the changes, if the caller knows one to whom ACLs can apply.
+    fn user(&self) -> Option<User>;
 }
 
-/// Nobody is asked.
+/// Nobody is asked, and the caller has its own checks.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Unasked;
 
@@ -23,6 +30,14 @@ impl Consent for Unasked {
 
     fn agrees(&mut self, _before: &Cib, _preview: &Preview) -> bool {
         true
+    }
+
+    fn may_fence(&self) -> bool {
+        true
+    }
+
+    fn user(&self) -> Option<User> {
+        None
     }
 }
 

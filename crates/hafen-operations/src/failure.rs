@@ -125,6 +125,9 @@ pub enum Failure {
     /// `capacity-policy` is against a change.
     #[error("refused by capacity-policy: {0}. See `hafen capacity`")]
     NoCapacity(String),
+    /// The end of maintenance mode would fence a lost host.
+    #[error("{0}. Bring it back first, or run `hafen crm -F maintenance off`")]
+    WouldFence(String),
     /// A text that names no time.
     #[error("{0}")]
     NoTime(String),

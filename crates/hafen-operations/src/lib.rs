@@ -78,7 +78,7 @@ pub use prospects::{Outcome, Prospect, Stranded, Way};
 pub use resource::Named;
 pub use restart::{Attendant, Cause, Restart, Restored, Step, Stop, Unfinished};
 pub use rewriting::hiding;
-pub use rights::administers;
+pub use rights::{administers, refuse_beyond_role};
 pub use switches::{Kept, Switch, switch};
 pub use together::Together;
 pub use users::{Accounts, HostAccounts, grant, without_role};

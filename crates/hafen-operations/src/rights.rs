@@ -1,9 +1,37 @@
 //! What the access lists will say to a change, before it is made. The daemon decides; this only tells it early, and in words.
 
 use hafen_cib::Cib;
+use hafen_cib::acl::roles::{self, Role};
 use hafen_cib::acl::{self, User};
+use hafen_client::ClientError;
 
-use crate::Considered;
+use crate::{Consent, Considered, Failure};
+
+/// Refuses a change that the user's ready roles do not permit, so that no preview or question comes before the daemon's refusal.
+/// A custom role may hide the ACLs from its user, so then only the daemon can judge.
+pub fn refuse_beyond_role(before: &Cib, after: &Cib, consent: &dyn Consent) -> Result<(), Failure> {
+    let Some(user) = before.property_boolean("enable-acl").then(|| consent.user()).flatten() else {
+        return Ok(());
+    };
+    let granted = roles::granted(before).into_iter().filter(|(one, _)| one.covers(&user.name, &user.groups));
+    let held: Vec<Role> = granted.flat_map(|(_, roles)| roles).collect();
+    if !acl::applies(before, &user)
+        || held.is_empty()
+        || held.iter().any(|role| matches!(role, Role::Custom(_)))
+    {
+        return Ok(());
+    }
+    let refusal =
+        |denied| Failure::Daemon(ClientError::Refused(hafen_protocol::client::Failure::from(&denied)));
+    acl::allowed(before, &with_configuration(before, after), &user).map_err(refusal)
+}
+
+/// `before` with the configuration of `after`. The status has rights of its own.
+fn with_configuration(before: &Cib, after: &Cib) -> Cib {
+    let mut changed = crate::reconfigured(before, after);
+    changed.set_version(before.version());
+    changed
+}
 
 /// Whether a user could turn the ACLs off.
 #[must_use]
@@ -21,10 +49,7 @@ impl Considered {
         if !acl::applies(&self.before, user) || lists?.child("acl_role").is_none() {
             return None;
         }
-        // A clean-up changes the status, which has rights of its own.
-        let mut after = crate::reconfigured(&self.before, &self.after);
-        after.set_version(self.before.version());
-        acl::allowed(&self.before, &after, user)
+        acl::allowed(&self.before, &with_configuration(&self.before, &self.after), user)
             .err()
             .map(|denied| format!("{}. Ask an administrator for a role that permits it", denied.summary()))
     }

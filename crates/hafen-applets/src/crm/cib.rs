@@ -237,7 +237,7 @@ pub(super) fn commit(shell: &mut Shell, words: &[String]) -> Outcome {
 
 fn replace_live(shell: &Shell, name: &str, copy: &Cib) -> Outcome {
     confirmed(shell, copy)?;
-    let _said = guard::behave(Manner { yes: true, ..Manner::default() });
+    let _said = guard::behave(Manner { yes: true, is_forced: shell.settings.force, ..Manner::default() });
     crm_shadow(shell, COMMIT, name)
 }
 

@@ -150,7 +150,7 @@ pub(super) fn maintain(shell: &mut Shell, words: &[String]) -> Outcome {
     match words.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
         [] => maintenance::of_cluster(Deed::Show),
         ["on"] => maintenance::of_cluster(Deed::Set("true")),
-        ["off"] => maintenance::end_for_cluster(shell),
+        ["off"] => maintenance::of_cluster(Deed::Set("false")),
         _ => shell.fail("it is `maintenance [on | off]`"),
     }
 }

@@ -5,13 +5,15 @@ use std::process::ExitCode;
 use hafen_cib::checks::wrong_values;
 use hafen_cib::merge::{self, Conflict, Touch};
 use hafen_cib::{Cib, Document, Element};
-use hafen_operations::{Failure, conforms, danger, merged, reconfigured, would_start_twice};
+use hafen_operations::{
+    Failure, conforms, danger, merged, reconfigured, refuse_beyond_role, would_start_twice,
+};
 use hafen_scheduler::{Preview, preview};
 use hafen_validation::Findings;
 
 use super::cibstatus::simulate_cib;
 use super::shell::{Mode, Outcome, Shell};
-use crate::guard::{LINES_MAXIMUM, lines};
+use crate::guard::{self, Asks, LINES_MAXIMUM, lines};
 use crate::interrupt::{self, Doing};
 use crate::output::{self, CrmExit, Failed};
 
@@ -34,6 +36,7 @@ pub(super) fn commit(shell: &mut Shell, words: &[String]) -> Outcome {
         outln!("nothing is committed");
         return Err(ExitCode::FAILURE);
     }
+    let _forced = guard::acting_on(None, force);
     let made = interrupt::while_doing(Doing::Sending, || {
         shell.source()?.cluster("crm").commit(&base, &work).map_err(|failure| match failure {
             Failure::Conflicts(conflicts) => shell.report_failure(&conflict_error(&conflicts)),
@@ -62,6 +65,10 @@ fn check_and_confirm(
     if let Err(conflicts) = merged(base, work, &mut wanted) {
         return Err(shell.report_failure(&conflict_error(&conflicts)));
     }
+    if shell.source()?.daemon().is_some() {
+        refuse_beyond_role(&present, &wanted, &Asks::as_the_tools())
+            .map_err(|failure| shell.report_failure(&failure.into()))?;
+    }
     for (touch, object) in merge::touched(base, &present).into_iter().take(LINES_MAXIMUM) {
         outln!("note: meanwhile {} {} was {}", object.element, object.id, done(touch));
     }
@@ -88,11 +95,7 @@ fn check_and_confirm(
 }
 
 /// An error for each host that a change would have fenced by ending maintenance mode.
-pub(super) fn fencings_after_maintenance(
-    shell: &Shell,
-    present: &Cib,
-    wanted: &Cib,
-) -> Result<Vec<String>, ExitCode> {
+fn fencings_after_maintenance(shell: &Shell, present: &Cib, wanted: &Cib) -> Result<Vec<String>, ExitCode> {
     if !present.property_boolean("maintenance-mode") || shell.source()?.daemon().is_none() {
         return Ok(Vec::new());
     }

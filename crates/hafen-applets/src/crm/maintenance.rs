@@ -5,7 +5,7 @@ use hafen_operations::Scope;
 
 use super::levels::{Level, command};
 use super::shell::{Outcome, Shell, shown_by, told};
-use super::{commit, node, switching};
+use super::{node, switching};
 use crate::crm_attribute::{self, Deed, Wanted};
 use crate::crm_resource;
 use crate::crm_resource::agent_calls::{self, Call, Task};
@@ -50,8 +50,7 @@ fn off(shell: &mut Shell, words: &[String]) -> Outcome {
 /// Of the whole cluster, of a host, or of a resource.
 fn set(shell: &mut Shell, words: &[String], is_on: bool) -> Outcome {
     let name = match words {
-        [] if is_on => return of_cluster(Deed::Set("true")),
-        [] => return end_for_cluster(shell),
+        [] => return of_cluster(Deed::Set(if is_on { "true" } else { "false" })),
         [name] => name,
         _ => return shell.fail("it takes one resource or one host, or nothing for the whole cluster"),
     };
@@ -62,19 +61,6 @@ fn set(shell: &mut Shell, words: &[String], is_on: bool) -> Outcome {
         (false, true) => switching::maintenance(shell, &[name.clone(), "on".to_owned()]),
         (false, false) => switching::maintenance(shell, &[name.clone(), "off".to_owned()]),
     }
-}
-
-/// Ends maintenance mode. If that would fence a host, it takes force.
-pub(super) fn end_for_cluster(shell: &Shell) -> Outcome {
-    if !shell.settings.force {
-        let present = shell.read(false)?;
-        let mut wanted = present.clone();
-        wanted.set_property("maintenance-mode", "false");
-        if let Some(error) = commit::fencings_after_maintenance(shell, &present, &wanted)?.first() {
-            return shell.fail(&format!("{error}, or run `hafen crm -F maintenance off`"));
-        }
-    }
-    of_cluster(Deed::Set("false"))
 }
 
 /// Shows or sets whether the whole cluster is left alone.

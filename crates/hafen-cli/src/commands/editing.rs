@@ -9,7 +9,8 @@ use crate::target;
 
 /// How a command of `hafen` deals with what its changes lead to. `named` are the resources that it is told to act on.
 pub(super) fn manner(yes: bool, named: &[&str]) -> Manner {
-    Manner { yes, tells_scripts: true, named: named.iter().map(|name| (*name).to_owned()).collect() }
+    let named = named.iter().map(|name| (*name).to_owned()).collect();
+    Manner { yes, is_forced: false, tells_scripts: true, named }
 }
 
 /// The cluster, to be changed by the command `hafen WHAT`.

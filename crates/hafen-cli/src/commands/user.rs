@@ -1,8 +1,7 @@
 //! `hafen user`: ready roles for the users of the hosts.
 
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 
-use hafen_cib::acl::User;
 use hafen_cib::acl::roles::{self, Grantee, Role};
 use hafen_cib::{Cib, Element};
 use hafen_operations::{Cluster, Failure, HostAccounts, administers, grant, without_role};
@@ -76,11 +75,7 @@ fn wanted_roles(cib: &Cib, given: &UserGrant, role: RoleName) -> Result<Vec<Role
 
 /// Refuses a change that the caller could not take back.
 fn refuse_lockout(before: &Cib, after: &Cib) -> anyhow::Result<()> {
-    let id = |option| -> anyhow::Result<Vec<String>> {
-        let output = Command::new("id").arg(option).output()?.stdout;
-        Ok(String::from_utf8_lossy(&output).split_terminator('\0').map(str::to_owned).collect())
-    };
-    let caller = User { name: id("-unz")?.concat(), groups: id("-Gnz")? };
+    let caller = hafen_applets::guard::caller()?;
     if !administers(before, &caller) || administers(after, &caller) {
         return Ok(());
     }

@@ -383,8 +383,8 @@ fn ten_times_the_crm_text_costs_about_ten_times_the_work() {
 
 /// `hafen site` needs a cluster, so this test runs itself under Valgrind.
 #[test]
-fn ten_times_the_addresses_cost_about_ten_times_the_work() {
-    const NAME: &str = "command_line::ten_times_the_addresses_cost_about_ten_times_the_work";
+fn full_ten_times_the_addresses_cost_about_ten_times_the_work() {
+    const NAME: &str = "command_line::full_ten_times_the_addresses_cost_about_ten_times_the_work";
     const COUNT_VARIABLE: &str = "HAFEN_TEST_ADDRESSES";
     if let Ok(count) = std::env::var(COUNT_VARIABLE) {
         return read_addresses(count.parse().expect("a number"));

@@ -32,6 +32,16 @@ fn changes_that_would_cost_a_host_or_a_vm_are_refused() {
     );
     run("hafen crm_resource --wait && hafen storage unlock a && hafen crm configure delete a");
 
+    let large = |bytes: usize| {
+        format!(
+            "hafen crm -w configure primitive large ocf:pacemaker:Dummy params fake=$(printf %0{bytes}d 1) op monitor interval=10s"
+        )
+    };
+    refused(&large(40_000), "of large are larger than 28 KiB");
+    run(&large(28_600));
+    assert!(run("hafen crm_resource --locate -r large").contains("is running on"));
+    run("hafen crm -w resource stop large && hafen crm configure delete large");
+
     run("hafen crm -F configure property maintenance-mode=true");
     run("touch /etc/hafen/switch-over-unfinished");
     does(&lab, "host3", "lab-service stop hafen");
@@ -48,6 +58,19 @@ fn changes_that_would_cost_a_host_or_a_vm_are_refused() {
     for words in ["configure property maintenance-mode=false", "maintenance off", "cluster maintenance off"] {
         refused(&format!("hafen crm {words}"), "would fence host3");
     }
+    run(
+        "hafen config show >/run/ended.xml && CIB_file=/run/ended.xml hafen crm_attribute -n maintenance-mode -D",
+    );
+    for line in [
+        "crm_attribute -n maintenance-mode -D",
+        "crm_attribute -n maintenance-mode -v no",
+        "cibadmin -D -A \"//nvpair[@name='maintenance-mode']\"",
+        "cibadmin -R -x /run/ended.xml",
+        "config load --yes /run/ended.xml",
+        "config undo --yes",
+    ] {
+        refused(&format!("hafen {line}"), "would fence host3");
+    }
     refused("hafen check", "would fence host3");
     run("hafen crm_attribute -t op_defaults -n timeout -v 2.5m");
     refused("hafen check", "2.5m");
@@ -61,9 +84,7 @@ fn changes_that_would_cost_a_host_or_a_vm_are_refused() {
         .coordinator;
     let http = crate::alerts::receivers::Http::new();
     http.serve(&lab, if coordinator.as_deref() == Some("host1") { "host2" } else { "host1" });
-    run(
-        "hafen alert add webhook http://127.0.0.1:8080/ --no-test && hafen crm -F configure property maintenance-mode=false",
-    );
+    run("hafen alert add webhook http://127.0.0.1:8080/ --no-test && hafen crm -F maintenance off");
     until("the other host delivers", || {
         http.accepted().iter().any(|(_, message)| message["sender"].as_str() == coordinator.as_deref())
     });

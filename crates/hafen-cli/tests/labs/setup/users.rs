@@ -62,6 +62,11 @@ fn an_operator_of_one_vm_runs_it_and_reads_no_secret() {
     ] {
         refuses(&lab, "host1", &by("bob", &format!("hafen {line}")), &["bob may not"]);
     }
+    for line in ["crm configure property stop-all-resources=true", "crm node standby host1 host2"] {
+        let seen = said(&lab, "host1", &by("bob", &format!("hafen {line}")));
+        assert!(seen.contains("bob may not") && !seen.contains("Effects"), "no preview comes first: {seen}");
+    }
+    run("hafen crm configure primitive bob ocf:pacemaker:Dummy meta target-role=Stopped");
     for line in [
         "cibadmin -Q",
         "config history",
@@ -79,6 +84,10 @@ fn an_operator_of_one_vm_runs_it_and_reads_no_secret() {
     }
 
     run(&by("bob", "hafen crm configure show web | hafen crm configure load update -"));
+    run(&format!(
+        "{} | hafen cibadmin --replace -o resources -p",
+        by("bob", "hafen cibadmin -Q -o resources")
+    ));
     assert!(run("hafen crm configure show web").contains("rowan2"), "a mask stands for the present value");
     assert!(said(&lab, "host1", &by("ann", "hafen status")).contains("ann may not read everything"));
 
