@@ -100,11 +100,6 @@ fn deep_and_endless_expressions_end() {
     let document = Document::parse(CIB).expect("a CIB");
     let deep = format!("{}1{}", "(".repeat(5000), ")".repeat(5000));
     assert_eq!(XPath::parse(&deep).expect_err("deep").kind, XPathErrorKind::Depth);
-    for operator in ["|", " or ", " + "] {
-        let chain = |count| format!("/cib[{}]", vec!["/cib"; count].join(operator));
-        assert_eq!(XPath::parse(&chain(30_000)).expect_err("long").kind, XPathErrorKind::Depth);
-        assert!(XPath::parse(&chain(1001)).expect("at the limit").select(&document).is_ok());
-    }
     let nested = format!("//*{}", "[//*".repeat(30)) + &"]".repeat(30);
     let error = XPath::parse(&nested).expect("an expression").select(&document);
     assert_eq!(error.expect_err("endless").kind, XPathErrorKind::TooExpensive);

@@ -2,3 +2,4 @@
 
 mod corpus;
 mod old_names;
+mod xpath;
