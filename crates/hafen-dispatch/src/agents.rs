@@ -1,6 +1,6 @@
-//! What agents tell of themselves: which parameters they can take while they run (`reload-agent`). It is on record with
-//! what brings a resource up, so such a result waits until its agent was asked, and later ones behind it: a host's results count
-//! in the order of their sequence.
+//! Reads from an agent's metadata which parameters it can change without a restart (`reload-agent`). That is recorded with the
+//! result that starts or finds a resource, so such a result waits for the metadata. Later results wait behind it, because the
+//! node takes a host's results in sequence order and would discard one that was overtaken.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -13,28 +13,28 @@ use hafen_node::Input;
 use crate::Dispatcher;
 use crate::convert::{calls_a_node, to_operation};
 
-/// So many agents are remembered; beyond that each is asked anew.
+/// Limit of agents in the cache. At the limit, the cache is cleared.
 const AGENTS_MAXIMUM: usize = 1000;
 
-/// What is known of agents.
+/// The cache of resource agents' metadata.
 #[derive(Debug, Default)]
 pub(super) struct Agents {
-    /// The parameters whose change forces a restart, by agent; none: every change does.
+    /// The parameters whose change forces a restart, by agent. `None` means that every change does.
     known: BTreeMap<String, Option<Vec<String>>>,
-    /// Which agent a question is about.
+    /// The agents whose metadata was requested, by request id.
     asked: BTreeMap<u64, String>,
-    /// Results that wait for an answer, the oldest first.
+    /// Results that wait for metadata, oldest first.
     waiting: VecDeque<OperationResult>,
 }
 
 impl Agents {
-    /// The executor is lost: it tells again what was not acknowledged.
+    /// Drops requests and waiting results when the executor is lost. It sends unacknowledged results again.
     pub(super) fn forget_waiting(&mut self) {
         self.asked.clear();
         self.waiting.clear();
     }
 
-    /// The next result that waits for nothing any more.
+    /// Returns the oldest result, unless it still waits for metadata.
     fn next(&mut self) -> Option<OperationResult> {
         let name = name_of(self.waiting.front()?);
         if name.is_some_and(|name| self.asked.values().any(|asked| *asked == name)) {
@@ -45,18 +45,18 @@ impl Agents {
         Some(result)
     }
 
-    /// An agent told of itself, or did not: then every change forces a restart. False: it was not asked here.
+    /// Caches a metadata reply. After an error, every change forces a restart. Returns false if the request was not made here.
     fn answered(&mut self, request_id: u64, metadata: &Result<String, String>) -> bool {
         let Some(name) = self.asked.remove(&request_id) else { return false };
         if self.known.len() >= AGENTS_MAXIMUM {
             self.known.clear();
         }
-        // One that did not answer is not asked again: each result would wait for it.
+        // Cache a failure too. Otherwise every result would wait for another attempt.
         self.known.insert(name, metadata.as_ref().ok().and_then(|text| restart_parameters(text)));
         true
     }
 
-    /// Adds what is known to a result.
+    /// Adds the cached restart parameters to a result.
     pub(super) fn complete(&self, result: &mut OperationResult) {
         if let Some(name) = name_of(result)
             && let Some(parameters) = self.known.get(&name)
@@ -67,7 +67,7 @@ impl Agents {
 }
 
 impl Dispatcher {
-    /// An operation ended. The node is told when the agent's meta-data are known: they say what can be reloaded.
+    /// Passes a result to the node once its agent's metadata is known, which determines what can be reloaded.
     pub(super) fn hold_until_agent_known(&mut self, result: OperationResult) {
         let is_asked = |name: &String| self.agents.asked.values().any(|asked| asked == name);
         let unknown =
@@ -83,7 +83,7 @@ impl Dispatcher {
         self.tell_results();
     }
 
-    /// An agent told of itself, or did not. False: somebody else had asked.
+    /// Handles a metadata reply. Returns false if the request was not made here.
     pub(super) fn resource_agent_described(
         &mut self,
         request_id: u64,
@@ -101,7 +101,7 @@ impl Dispatcher {
     }
 }
 
-/// The agent whose meta-data counts for a result: only what brings a resource up, or finds it, has it on record.
+/// Returns the agent whose metadata a result needs. Only results that bring up, reload or probe a resource record it.
 fn name_of(result: &OperationResult) -> Option<String> {
     let order = &result.order;
     let counts = order.interval_ms == 0
@@ -111,10 +111,10 @@ fn name_of(result: &OperationResult) -> Option<String> {
     Some(format!("{provider}:{}", order.agent))
 }
 
-/// The parameters whose change forces a restart; nothing where every change does.
+/// Returns the parameters whose change forces a restart, or `None` if every change does.
 fn restart_parameters(metadata: &str) -> Option<Vec<String>> {
     let metadata = AgentMetadata::parse(metadata).ok()?;
-    // `reloadable` means something since OCF 1.1.
+    // `reloadable` is defined only since OCF 1.1.
     let mut version = metadata.version.split('.').map_while(|part| part.parse::<u32>().ok());
     let version = (version.next().unwrap_or(0), version.next().unwrap_or(0));
     let fixed = metadata.parameters.iter().filter(|parameter| !parameter.reloadable);

@@ -1,4 +1,5 @@
-//! Turns the node's orders into the executor's operations, and its results back.
+//! Converts the node's orders into the executor's operations, and its results back. An order for a remote node becomes a call to
+//! that node, since its agent must never run on the host.
 
 use std::collections::BTreeMap;
 
@@ -9,15 +10,15 @@ use hafen_protocol::message::{Execute, OUTPUT_BYTES_MAXIMUM, OperationResult};
 use hafen_protocol::ownership::IDENTITY_LINE;
 use hafen_protocol::remote::{ORDER, STATUS_LINE};
 
-/// No more is told of a line that an agent did not mark as its reason.
+/// Length limit for an exit reason that is taken from an unmarked line of the agent's output.
 const REASON_CHARACTERS_MAXIMUM: usize = 200;
 /// An order that is too large for the executor keeps only the options up to this length.
 const SHORT_VALUE_BYTES_MAXIMUM: usize = 256;
-/// What stands for an agent of a class that is not run here: it is installed nowhere, so that every operation of it ends
-/// with "not installed" instead of never.
+/// The placeholder for an agent of an unsupported class. It is installed nowhere, so every operation ends with "not installed"
+/// instead of never ending.
 const UNSUPPORTED_AGENT: &str = "class-not-supported";
 
-/// A call to a remote node keeps its own time, and is given so much more to tell how it ended, in milliseconds.
+/// Extra time for a call to a remote node, which enforces the operation's timeout itself and must still report the result.
 const CALL_MARGIN_MS: u64 = 15_000;
 
 /// Whether an order is for a remote node, or for the connection to one.
@@ -25,16 +26,14 @@ pub(crate) fn calls_a_node(order: &Execute) -> bool {
     order.place.is_some() || order.is_of_connection()
 }
 
-/// The `op-status` of an operation: on a remote node, the one that the call tells.
+/// Returns the `op-status` of an operation. For a remote node, a status that the call reports takes precedence.
 fn op_status(order: &Execute, end: &wire::End) -> i32 {
     let told = end.stdout.trim().strip_prefix(STATUS_LINE).and_then(|status| status.parse().ok());
     told.filter(|_| order.place.is_some()).unwrap_or(end.op_status.code().into())
 }
 
-/// An order as the executor takes it. The order itself travels along and comes back with the result.
-///
-/// # Errors
-/// When the agent's name is none, in a sentence.
+/// Converts an order into the executor's operation. The order is embedded in it, and comes back with the result. An invalid agent
+/// name is replaced by a placeholder that is not installed.
 pub fn to_operation(order: &Execute) -> Result<wire::Operation, String> {
     let operation = convert(order)?;
     if fits(&operation) {
@@ -101,7 +100,7 @@ pub(crate) fn accepted_order(known: wire::KnownOperation) -> Option<Execute> {
     }
 }
 
-/// The end of what an agent wrote, from the beginning of a line on where there is one.
+/// Returns the end of an agent's output, from the start of a line if possible.
 fn ending(text: &str) -> String {
     let text = text.trim_end();
     let least = text.len().saturating_sub(OUTPUT_BYTES_MAXIMUM);
@@ -111,10 +110,10 @@ fn ending(text: &str) -> String {
     whole_lines.unwrap_or(rest).to_owned()
 }
 
-/// Why an operation failed: what its agent gives as the reason, or else the last that it wrote.
+/// Returns the reason of a failure: the agent's exit reason, or else the last line of its standard error.
 fn reason(expected_rc: Option<i32>, end: &wire::End) -> String {
     let marked = end.exit_reason.clone().filter(|reason| !reason.is_empty());
-    // An agent that finds something, or finds nothing where it looks for the first time, has not failed.
+    // Neither success nor the expected code is a failure, as when a probe finds nothing.
     let has_failed = end.rc.0 != 0 && expected_rc != Some(end.rc.0.into());
     let written = || last_line(&end.stderr).filter(|_| has_failed).map(|line| shortened(&line));
     marked.or_else(written).unwrap_or_default()
@@ -134,7 +133,7 @@ fn shortened(line: &str) -> String {
     }
 }
 
-/// A result as the node takes it.
+/// Converts the executor's result into the node's.
 pub fn to_result(result: &wire::AgentResult) -> Option<OperationResult> {
     let order = to_order(&result.operation)?;
     let started_wall_ms = result.end.started_at_seconds.saturating_mul(1000);

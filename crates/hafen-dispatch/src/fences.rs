@@ -1,4 +1,6 @@
-//! The fencings and the checks of fence devices that are under way.
+//! Runs this host's fencings and checks of fence devices through the executor. A fencing step waits while its device is at
+//! `pcmk_action_limit`. A step that the executor refuses or loses fails its fencing, since the node would otherwise wait for a
+//! result that never comes.
 
 use std::collections::BTreeMap;
 
@@ -12,30 +14,30 @@ use crate::fencing::drill::{Drills, Todo, failures};
 use crate::fencing::{Fencing, Next};
 use crate::{Dispatcher, Output};
 
-/// The least time between two checks of the devices, while the configuration keeps changing.
+/// Minimum time between two checks of the devices, in case the configuration keeps changing.
 const LOOK_INTERVAL_MS: u64 = 2_000;
 /// While no device would fence a host, the devices are queried again after this time. One may have refused it by mistake.
 const QUERY_AGAIN_MS: u64 = 30_000;
-/// The pause before a drill that could not begin is tried again.
+/// The pause before retrying a periodic drill that could not begin.
 const DRILL_RETRY_MS: u64 = 60_000;
 
-/// Times are on the monotonic clock.
+/// The fencings and device checks in progress. Times are on the monotonic clock.
 #[derive(Debug, Default)]
 pub(super) struct Fences {
     fencings: Vec<Fencing>,
     drills: Drills,
-    /// Agents that were asked to describe themselves, by the request's number.
+    /// The agents whose metadata was requested, by request id.
     described: BTreeMap<u64, String>,
     /// The [`Node::fence_configuration`] for which the devices were queried.
     configuration: Option<Vec<String>>,
-    /// When that was.
+    /// The time of that query.
     queried_ms: u64,
     look_not_before_ms: u64,
     drill_due_ms: Option<u64>,
 }
 
 impl Fences {
-    /// How many fencings keep a device busy.
+    /// Returns the number of fencings that currently run a step on a device.
     fn busy(&self, device: &str) -> usize {
         let runs = |fencing: &&Fencing| fencing.held.is_none() && fencing.deadline_ms().is_none();
         let here = |fencing: &&Fencing| fencing.device().is_some_and(|one| one.id == device);
@@ -71,7 +73,7 @@ impl Dispatcher {
         self.fencing_goes_on(fencing, next);
     }
 
-    /// Fencings that waited, and whether devices are to be looked at.
+    /// Continues the fencings whose wait has ended, and checks the devices if that is due.
     pub(super) fn fences_timeout(&mut self, node: &Node) {
         let now = self.now;
         let is_due = |fencing: &Fencing| fencing.deadline_ms().is_some_and(|at_ms| at_ms <= now.monotonic_ms);
@@ -104,7 +106,7 @@ impl Dispatcher {
         self.release_devices();
     }
 
-    /// A step was not accepted by the executor.
+    /// Handles a step that the executor has refused.
     pub(super) fn fence_step_refused(&mut self, id: &str, reason: &str) {
         if let Some(todo) = self.fences.drills.step_lost(id, reason) {
             return self.devices_told(todo);
@@ -180,7 +182,7 @@ impl Dispatcher {
         self.fences.fencings.push(fencing);
     }
 
-    /// Fencings whose device is no longer busy.
+    /// Resumes the held fencings whose device is free again.
     fn release_devices(&mut self) {
         let is_free = |fences: &Fences, fencing: &Fencing| {
             let device = fencing.device().filter(|_| fencing.held.is_some());
@@ -198,7 +200,7 @@ impl Dispatcher {
         }
     }
 
-    /// Learns of the devices of another configuration, and drills when it is time.
+    /// Queries the devices if their configuration has changed or a host lacks one, and starts the periodic drill when it is due.
     fn look_at_devices(&mut self, node: &Node) {
         let (version, now_ms) = (node.replica().version(), self.now.monotonic_ms);
         let is_due = node.lacks_fence_device() && now_ms >= self.fences.queried_ms + QUERY_AGAIN_MS;
@@ -213,7 +215,7 @@ impl Dispatcher {
             }
         }
         let interval_ms = node.replica().cib().property_duration_ms("fencing-check-interval");
-        // A shorter interval counts at once.
+        // A shortened interval takes effect at once.
         let due_ms = self.fences.drill_due_ms.unwrap_or(u64::MAX).min(now_ms.saturating_add(interval_ms));
         self.fences.drill_due_ms = (interval_ms > 0).then_some(due_ms);
         if interval_ms > 0 && now_ms >= due_ms && !self.fences.drills.is_drilling() {
@@ -224,10 +226,8 @@ impl Dispatcher {
         }
     }
 
-    /// Begins to check all fence devices, or those for one host. [`Output::Drilled`] follows.
-    ///
-    /// # Errors
-    /// Too many drills are under way.
+    /// Begins to check all fence devices, or those for one host. [`Output::Drilled`] follows. Fails if too many drills are in
+    /// progress.
     pub fn drill(&mut self, node: &Node, request: u64, host: Option<&str>) -> Result<(), String> {
         let todo = self.fences.drills.drill(Some(request), node.fence_checks(), &self.host, host)?;
         self.devices_told(todo);

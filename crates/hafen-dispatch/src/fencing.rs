@@ -1,8 +1,9 @@
-//! One fencing: its levels one after the other, in each all devices, and for each device the steps that lead to a proof.
+//! The steps of one fencing. Levels are tried in order, and all devices of a level must succeed. Recovery relies on the result,
+//! so a level proves no more than its weakest device, and a host that is still on after `off` fails the level.
 //!
-//! A reboot is `off`, then the device's status read back, which is the proof, then `on`. With several devices in a level it is
-//! off at all of them, and then on. The proof is told before `on` begins: recovery need not wait for a host that boots.
-//! `agent` is what is known of agents, `look` and `drill` look at devices without harm.
+//! A reboot is `off`, then `status` as the proof, then `on`. With several devices in a level, all are switched off before any is
+//! switched on. The proof is reported before `on` begins, so recovery does not wait for the host to boot. `agent` holds the
+//! agents' capabilities. `look` and `drill` check devices without switching them.
 
 pub(crate) mod agent;
 mod answer;
@@ -28,19 +29,20 @@ use answer::{answer, beginning, said};
 const STATUS_OFF: u8 = 2;
 /// The exit status of a fence agent's `status` for a host that is on.
 const STATUS_ON: u8 = 0;
-/// A device whose first answer takes longer than this was out of reach, in milliseconds.
+/// A device whose first answer takes longer than this counts as having been unreachable.
 const OUTAGE_MS: u64 = 3_000;
-/// So many answers of devices are kept for the record.
+/// Limit of device answers that are recorded.
 const TRIES_MAXIMUM: usize = 64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Step {
-    /// A status request before the delay. The delay decides between two hosts only if it begins when the device is in reach.
+    /// A status request before the delay. The delay decides a race between two hosts only if it begins when the device is
+    /// reachable.
     Reach,
-    /// Its delay, or the time that a watchdog takes.
+    /// Waiting for the fencing delay, or for the watchdog timeout.
     Wait,
     Off,
-    /// One command that does all of it.
+    /// A single command for the whole reboot.
     Reboot,
     Status,
     On,
@@ -58,25 +60,25 @@ impl Step {
     }
 }
 
-/// A fencing that this member does.
+/// A fencing that this member executes.
 #[derive(Debug)]
 pub(crate) struct Fencing {
     start: FenceStart,
     agents: BTreeMap<String, AgentFacts>,
     began_ms: u64,
-    /// When the time of the device's commands began.
+    /// The time from which the current device's timeout counts.
     device_began_ms: u64,
-    /// How long it took to reach the first device. The delays begin then.
+    /// How long it took to reach the first device. The delays begin after that.
     reached_after_ms: u64,
     wait_until_ms: u64,
-    /// The level under way, from 0.
+    /// The current level, from 0.
     level: usize,
     device: usize,
     step: Step,
-    /// How often the step was tried.
+    /// The number of attempts of the current step.
     tries: u32,
     proof: ProofLevel,
-    /// The host is proven off and the node knows it: what follows switches it on again.
+    /// Whether the proof was reported to the node. The remaining steps switch the host on again.
     told: bool,
     failures: Vec<String>,
     tried: Vec<FenceTry>,
@@ -85,23 +87,23 @@ pub(crate) struct Fencing {
     held_since_ms: u64,
 }
 
-/// What to do next.
+/// The next action of a fencing.
 #[derive(Debug, PartialEq)]
 pub(crate) enum Next {
     /// Run this agent.
     Run(FenceOperation),
-    /// Nothing until this time, on the monotonic clock in milliseconds; then `time_passed`.
+    /// Wait until this time on the monotonic clock, in milliseconds, then call `time_passed`.
     Wait(u64),
-    /// Tell the node; `step_ended` leads on, if there is more.
+    /// Report the result to the node. The fencing is finished.
     Tell(FenceResult),
-    /// Tell the node, and run this agent beside it.
+    /// Report the result to the node, and run this agent to switch the host on again.
     TellAndRun(FenceResult, FenceOperation),
-    /// Nothing more; the sentence, if any, is for the event log.
+    /// The fencing is finished. The text, if any, is for the event log.
     Finished(Option<String>),
 }
 
 impl Fencing {
-    /// A fencing and its first step. `agents` is what is known of the devices' agents.
+    /// Creates a fencing and returns its first step. `agents` has the known capabilities of the devices' agents.
     pub(crate) fn begin(start: FenceStart, agents: BTreeMap<String, AgentFacts>, now: Now) -> (Self, Next) {
         let delay_ms = if start.action == "on" { 0 } else { start.delay_ms };
         let began_ms = now.monotonic_ms;
@@ -132,7 +134,8 @@ impl Fencing {
         (fencing, next)
     }
 
-    /// The status request before the delay, if the first device knows one. It may use two thirds of that device's time.
+    /// Returns the status request before the delay, if the first device supports one. It may use two thirds of that device's
+    /// timeout.
     fn reach_device(&mut self, now: Now) -> Option<FenceOperation> {
         let device = self.device().filter(|device| Kind::of(device) == Kind::FenceAgents)?;
         self.agents.get(&device.agent).filter(|facts| facts.has("status"))?;
@@ -144,27 +147,26 @@ impl Fencing {
         operation
     }
 
-    /// Its id.
     pub(crate) fn id(&self) -> &str {
         &self.start.id
     }
 
-    /// The order, while no device has been told to switch.
+    /// Returns the order, as long as no device has received a command to switch.
     pub(crate) fn not_begun(&self) -> Option<&FenceStart> {
         (self.step == Step::Wait && self.tries == 0 && self.tried.is_empty()).then_some(&self.start)
     }
 
-    /// Whom it is about.
+    /// The target's name.
     pub(crate) fn target(&self) -> &str {
         &self.start.target_uname
     }
 
-    /// The device under way.
+    /// The current device.
     pub(crate) fn device(&self) -> Option<&FenceDevice> {
         self.start.levels.get(self.level)?.get(self.device)
     }
 
-    /// The name of the step under way at the executor.
+    /// The id of the current step in the executor.
     pub(crate) fn operation_id(&self) -> String {
         let (level, device, tries) = (self.level, self.device, self.tries);
         format!("{}/{level}/{device}/{}/{tries}", self.start.id, self.step.action())
@@ -175,23 +177,23 @@ impl Fencing {
         (self.step == Step::Wait).then_some(self.wait_until_ms)
     }
 
-    /// The device is busy: the step waits.
+    /// Holds back a step, because its device is busy.
     pub(crate) fn hold(&mut self, operation: FenceOperation, now: Now) {
         (self.held, self.held_since_ms) = (Some(operation), now.monotonic_ms);
     }
 
-    /// The device is free: the step that waited, if any. The time of the device begins with it.
+    /// Returns the held step, if any. The time that it waited does not count against the device's timeout.
     pub(crate) fn release(&mut self, now: Now) -> Option<FenceOperation> {
         self.device_began_ms += now.monotonic_ms.saturating_sub(self.held_since_ms);
         self.held.take()
     }
 
-    /// Takes over what was learned of agents meanwhile.
+    /// Adds an agent's capabilities that became known after the fencing began.
     pub(crate) fn learn(&mut self, agent: &str, facts: &AgentFacts) {
         self.agents.insert(agent.to_owned(), facts.clone());
     }
 
-    /// The wait is over.
+    /// Continues after a wait.
     pub(crate) fn time_passed(&mut self, now: Now) -> Next {
         if now.monotonic_ms < self.wait_until_ms {
             return Next::Wait(self.wait_until_ms);
@@ -205,13 +207,13 @@ impl Fencing {
         }
     }
 
-    /// The step under way ended.
+    /// Handles the result of the current step.
     pub(crate) fn step_ended(&mut self, result: &AgentResult, now: Now) -> Next {
         if self.step == Step::Reach {
-            // Whatever the answer is: a device that cannot be read may still switch.
+            // Ignore the result: a device whose status cannot be read may still switch.
             self.reached_after_ms = now.monotonic_ms.saturating_sub(self.began_ms);
             if self.start.reason == Some(FenceReason::Split) && self.reached_after_ms > OUTAGE_MS {
-                // The target may be behind the same switch, and about to come back.
+                // The target may be behind the same network switch, and about to return.
                 self.start.delay_ms += RING_RETURNS_MS;
             }
             return self.begin_device(now);
@@ -232,14 +234,14 @@ impl Fencing {
             (Step::Status, Some(STATUS_ON)) => {
                 self.next_level("it is still on after it was switched off", now)
             }
-            // The device cannot be read back: its word for `off` stands.
+            // The status cannot be read, so the success of `off` is the only proof.
             (Step::Status, _) => self.device_succeeded(ProofLevel::AgentReported, now),
             (Step::On, Some(0)) => self.device_succeeded(ProofLevel::AgentReported, now),
             _ => self.failed(end, now),
         }
     }
 
-    /// The step under way was not accepted, or the executor is gone.
+    /// Handles a step that the executor refused, or the loss of the executor.
     pub(crate) fn step_lost(&mut self, reason: &str, now: Now) -> Next {
         if self.told {
             return Next::Finished(Some(format!("{}: {reason}", self.start.target_uname)));
@@ -266,7 +268,7 @@ impl Fencing {
         }
     }
 
-    /// A failure is tried again while there is time; what lasts is not.
+    /// Whether to retry a failed step. That needs an attempt and time left, and an error that is not permanent.
     fn may_try_again(&self, end: &End, now: Now) -> bool {
         let Some(device) = self.device() else { return false };
         let word = self.word();
@@ -276,7 +278,7 @@ impl Fencing {
         self.tries < tries && !lasts && self.left_ms(now) > 0
     }
 
-    /// Begins with the device under way; past the last one of a level, the level is done.
+    /// Begins with the current device. After a level's last device, the level is done.
     fn begin_device(&mut self, now: Now) -> Next {
         let Some(device) = self.device() else {
             return if self.start.levels.get(self.level).is_some_and(|level| !level.is_empty()) {
@@ -334,7 +336,8 @@ impl Fencing {
         self.start.levels.get(self.level).is_some_and(|level| level.len() > 1)
     }
 
-    /// Whether a device is switched on after a reboot: only one that reboots, so that a device that takes away access keeps it.
+    /// Whether a device is switched on again in a reboot. It must support `reboot`, so that a device that revokes access does not
+    /// restore it.
     fn is_switched_on(&self, device: &FenceDevice) -> bool {
         let facts = self.agents.get(&device.agent);
         let command = device.actions.get("reboot").map_or("reboot", |action| action.name.as_str());
@@ -343,7 +346,7 @@ impl Fencing {
                 let has_all = |facts: &AgentFacts| ["off", "on", "reboot"].iter().all(|word| facts.has(word));
                 command == "reboot" && facts.is_some_and(has_all)
             }
-            // Alone, they did all of it in one command.
+            // Alone in a level, these devices do the whole reboot in one command.
             Kind::External | Kind::Human | Kind::Null => self.is_shared_level(),
             Kind::Watchdog => false,
         }
@@ -359,7 +362,7 @@ impl Fencing {
         self.tries = 1;
         match self.operation(now) {
             Some(operation) => Next::Run(operation),
-            // No time is left to read it back: its word stands.
+            // No time is left to read the status, so the success of `off` is the only proof.
             None => self.device_succeeded(ProofLevel::AgentReported, now),
         }
     }
@@ -389,7 +392,7 @@ impl Fencing {
         }
     }
 
-    /// Switches the level's devices on, from the one under way.
+    /// Switches the level's devices on, beginning with the current one.
     fn switch_on(&mut self, now: Now) -> Next {
         while let Some(device) = self.device() {
             if self.is_switched_on(device) {

@@ -1,7 +1,9 @@
-//! Pure: the daemon's decisions between its node and its executor. `hafen-daemon` moves the bytes, and the simulation runs this too.
+//! Pure: the daemon's decisions between its node and its executor. `hafen-daemon` does the I/O, and the simulation runs this code
+//! too.
 //!
 //! [`Dispatcher`] passes the node's orders on and brings the results back. It takes a fencing through its steps, checks the fence
-//! devices, and reports whether the watchdog may be fed.
+//! devices, and reports whether the watchdog may be fed. A result is acknowledged to the executor only when the node asks for
+//! that, so a restart of the daemon does not lose it.
 
 mod agents;
 mod convert;
@@ -20,27 +22,24 @@ use hafen_protocol::message::Execute;
 pub use convert::{to_operation, to_order, to_result};
 pub use link::{LinkEvent, Session};
 
-/// How often the executor hears that the daemon lives.
+/// Interval of the daemon's reports to the executor, which also serve as its heartbeat.
 const REPORT_INTERVAL_MS: u64 = 5_000;
-/// When an operation that the executor did not accept is offered again.
+/// The pause before an operation that the executor refused is sent again.
 const REFUSED_PAUSE_MS: u64 = 1_000;
 /// The dispatcher's own requests to the node are numbered from here, far above those of clients.
 const FIRST_REQUEST: u64 = 1 << 62;
 
-/// What the dispatcher has for the daemon.
+/// An output of the dispatcher for the daemon.
 #[derive(Debug)]
 pub enum Output {
-    /// Give this to the node.
+    /// Pass this input to the node.
     Node(Input),
     /// Add to the event log.
     Event {
-        /// The event's kind.
         kind: &'static str,
         /// The resource or host.
         subject: String,
-        /// What happened.
         text: String,
-        /// Why.
         cause: String,
     },
     /// The checks of fence devices that [`Dispatcher::drill`] began for this request have ended.
@@ -55,14 +54,14 @@ pub struct Dispatcher {
     connection: Option<u64>,
     requests: VecDeque<wire::Request>,
     outputs: VecDeque<Output>,
-    /// The [`wire::Request::Report`]. Until the node has decided, the previous daemon's report stands.
+    /// The [`wire::Request::Report`]. Until the node has decided, the previous daemon's report stays in effect.
     report: Option<wire::Request>,
     report_due_ms: u64,
-    /// Orders at the executor by transition key, in case it does not accept them.
+    /// Orders that were sent to the executor, by transition key. They are kept in case it refuses them.
     ordered: BTreeMap<String, Execute>,
-    /// Orders that were not accepted, and when to offer them again.
+    /// Refused orders, each with the time of its retry.
     refused: Vec<(u64, Execute)>,
-    /// Results that the executor still keeps.
+    /// Sequence numbers of the results that the executor still keeps.
     unacknowledged: Vec<u64>,
     last_request: u64,
     agents: agents::Agents,
@@ -94,12 +93,11 @@ impl Dispatcher {
         self.connection.is_some()
     }
 
-    /// The next output.
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }
 
-    /// The next request for the executor, and the connection that it is for.
+    /// Returns the next request for the executor, with the id of its connection.
     pub fn poll_request(&mut self) -> Option<(u64, wire::Request)> {
         self.connection.zip(self.requests.pop_front())
     }
@@ -115,7 +113,7 @@ impl Dispatcher {
         refused.chain(self.fences_due_ms(node)).fold(self.report_due_ms, u64::min)
     }
 
-    /// Does what is due.
+    /// Sends the periodic report, continues waiting fencings, and retries refused orders.
     pub fn handle_timeout(&mut self, node: &Node, now: Now) {
         self.now = now;
         if now.monotonic_ms >= self.report_due_ms {
@@ -127,7 +125,7 @@ impl Dispatcher {
         due.into_iter().for_each(|(_, order)| self.execute(order));
     }
 
-    /// Carries out an output of the node. One that is not about the executor is given back.
+    /// Carries out an output of the node, or returns it if it does not concern the executor.
     pub fn handle_output(&mut self, now: Now, output: hafen_node::Output) -> Option<hafen_node::Output> {
         use hafen_node::Output::{AcknowledgeResults, Cancel, Fence, Run, Watchdog};
         self.now = now;
@@ -153,7 +151,7 @@ impl Dispatcher {
         None
     }
 
-    /// Takes an event of the connection to the executor.
+    /// Handles an event of the connection to the executor.
     pub fn handle_link(&mut self, node: &Node, now: Now, event: LinkEvent) {
         self.now = now;
         match event {
@@ -199,7 +197,7 @@ impl Dispatcher {
         }
     }
 
-    /// The daemon ends. The watchdog is disarmed if no other host counts on it any more. Returns whether it is.
+    /// Disarms the watchdog when the daemon exits, if no other host relies on it any more. Returns whether it requested that.
     pub fn release_watchdog(&mut self, node: &Node) -> bool {
         let is_armed =
             matches!(self.report, Some(wire::Request::Report { watchdog_timeout_ms: Some(1..), .. }));
@@ -216,7 +214,7 @@ impl Dispatcher {
         self.send_report();
     }
 
-    /// A report overtakes the requests that wait, and replaces an older one among them.
+    /// Queues the report ahead of all other requests, and drops an older one from the queue.
     fn send_report(&mut self) {
         if let Some(report) = self.report.clone().filter(|_| self.is_connected()) {
             self.requests.retain(|request| !matches!(request, wire::Request::Report { .. }));
@@ -224,7 +222,7 @@ impl Dispatcher {
         }
     }
 
-    /// Without a connection the request is dropped. The node gives its orders again when the executor is back.
+    /// Queues a request, or drops it without a connection. The node repeats its orders when the executor is back.
     fn send(&mut self, request: wire::Request) {
         if self.is_connected() {
             self.requests.push_back(request);
@@ -269,7 +267,7 @@ impl Dispatcher {
         }
     }
 
-    /// When resources may be started again, the failures that came from the refusal are cleared.
+    /// Passes on whether starts are refused. Once they are allowed again, clears the failures that the refusal caused.
     fn starts_reported(&mut self, node: &Node, refused: Option<String>) {
         let over = if refused.is_none() { node.resources_refused_here() } else { Vec::new() };
         self.feed(Input::Starts { refused });

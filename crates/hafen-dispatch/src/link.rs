@@ -1,14 +1,16 @@
-//! Reads the events of one connection to the executor.
+//! Reads the events of one connection to the executor. A connection counts only once the executor has listed all that it holds.
+//! With a partial list, the node could take an accepted operation for lost.
 
 use hafen_engine::wire;
 use hafen_protocol::message::{Execute, OperationResult};
 
 use crate::convert::{accepted_order, to_result};
 
-/// What the connection to the executor reports.
+/// An event of the connection to the executor.
 #[derive(Debug)]
 pub enum LinkEvent {
-    /// Connected, and what the executor holds. `abandoned` are the sequence numbers of a previous daemon's fence results.
+    /// The connection is ready, and these are the executor's pending orders and unacknowledged results. `abandoned` has the
+    /// sequence numbers of a previous daemon's fence results.
     Connected {
         connection: u64,
         accepted: Vec<Execute>,
@@ -22,9 +24,9 @@ pub enum LinkEvent {
     FenceEnded(Box<wire::FenceAgentResult>),
     /// An operation or fencing was not accepted.
     Refused { id: String, transition_key: String, reason: String },
-    /// An agent described itself, or could not.
+    /// The reply to a metadata request.
     Described { request_id: u64, metadata: Result<String, String> },
-    /// Whether resources may be started on this host, and why not.
+    /// Whether resources may start on this host. `refused` is the reason if not.
     Starts { refused: Option<String> },
     /// The connection broke.
     Lost { reason: String },
@@ -33,18 +35,18 @@ pub enum LinkEvent {
 /// One connection. It begins with [`wire::Request::List`], and counts as connected when the whole list has arrived.
 #[derive(Debug)]
 pub struct Session {
-    /// The [`LinkEvent::Connected`] that is being put together.
+    /// The [`LinkEvent::Connected`] that is being assembled.
     opening: Option<LinkEvent>,
 }
 
 impl Session {
-    /// `recovered`: the executor has found operations of a lost one.
+    /// `recovered` means that the executor found operations that its predecessor left in progress.
     pub fn new(connection: u64, recovered: bool) -> Self {
         let (accepted, results, abandoned) = (Vec::new(), Vec::new(), Vec::new());
         Self { opening: Some(LinkEvent::Connected { connection, accepted, results, abandoned, recovered }) }
     }
 
-    /// Takes the executor's next event.
+    /// Handles the executor's next event.
     pub fn read(&mut self, event: wire::Event) -> Option<LinkEvent> {
         let Some(LinkEvent::Connected { accepted, results, abandoned, .. }) = &mut self.opening else {
             return to_link_event(event);

@@ -1,4 +1,8 @@
-//! What to run when: the executor as a state machine. Pure: it does no input or output and is told the time.
+//! The executor's state machine, which decides which agent runs when. It does no I/O, and gets the time as an input.
+//!
+//! Operations of one resource run one at a time, and an operation is written to the journal before its agent runs. Otherwise a
+//! crash could leave a start that no process remembers, and the resource could start a second time. Only fencings and operations
+//! that are safe to repeat run when the journal cannot be written.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -8,57 +12,56 @@ use crate::state::{AnyResult, JournalState, Record, RunOfAgent};
 use crate::watchdog::Refusal;
 use crate::wire::{End, Event, FenceOperation, Operation, OperationKey, Request};
 
-/// Results that the daemon has not acknowledged, at most; beyond that nothing new is accepted.
+/// Limit of results that the daemon has not acknowledged. At the limit, new operations and fencings are refused.
 pub const UNACKNOWLEDGED_RESULTS_LIMIT: usize = 4096;
-/// Operations of one resource that wait, at most.
+/// Limit of queued operations for one resource.
 pub const QUEUED_OPERATIONS_LIMIT: usize = 64;
-/// Operation keys with a history, at most: 4,000 resources with eight operations each.
+/// Limit of operation keys with a history: 4,000 resources with eight operations each.
 pub const HISTORY_LIMIT: usize = 32_000;
-/// Fencings that wait or run, at most.
+/// Limit of fencings that are waiting or running.
 pub const FENCINGS_LIMIT: usize = 256;
 /// Operations in one part of a snapshot.
 const SNAPSHOT_PART_LENGTH: usize = 16;
 
-/// The time, twice.
+/// The current time on both clocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Now {
-    /// A clock that only rises, in milliseconds.
     pub monotonic_ms: u64,
-    /// Seconds since 1970.
+    /// Seconds since the Unix epoch.
     pub wall_seconds: u64,
 }
 
-/// What happens to the executor.
+/// An event that the engine handles.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// A daemon has connected: results that were not acknowledged are sent to it.
+    /// A daemon has connected. It gets all unacknowledged results.
     Connected,
     /// A request other than `Hello`, `Metadata` and `Report`.
     Request(Request),
-    /// A record of an acceptance was written to the journal, or not and why.
+    /// The result of [`Output::RecordAcceptance`] for this call id.
     Recorded(u64, Result<(), String>),
-    /// The agent of a run has been started.
+    /// The agent of the run with this number has been started.
     Started(u64, RunOfAgent),
-    /// The run has ended.
+    /// The run with this number has ended.
     Ended(u64, End),
-    /// Why nothing may be started on this host now; nothing: it may.
+    /// The reason why nothing may start on this host, or `None` if starts are allowed.
     StartsRefused(Option<Refusal>),
-    /// The time that [`Engine::poll_timeout`] named has come.
+    /// The deadline from [`Engine::poll_timeout`] has passed.
     Timeout,
 }
 
-/// What the shell is to do, in this order.
+/// An action for the shell. It must carry them out in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// Write the acceptance to the journal, and answer with [`Input::Recorded`].
+    /// Write the acceptance of this call id to the journal, and answer with [`Input::Recorded`].
     RecordAcceptance(u64, Record),
-    /// Write to the journal. Where that fails, the executor goes on: see the crate's documentation.
+    /// Write to the journal. If that fails, the executor continues.
     Record(Record),
-    /// Run an operation's agent.
+    /// Run an operation's agent. The numbers are those of the run and the call.
     Run(u64, u64, Operation),
-    /// Run a fence agent.
+    /// Run a fence agent. The numbers are those of the run and the call.
     RunFence(u64, u64, FenceOperation),
-    /// Tell the daemon, if one is connected.
+    /// Send an event to the daemon, if one is connected.
     Send(Event),
     /// End the executor.
     Exit,
@@ -74,13 +77,13 @@ struct Queued {
 #[derive(Debug)]
 struct Recurring {
     call_id: u64,
-    /// When it is to run next; never, while it runs.
+    /// The time of the next run. `u64::MAX` while the operation is running.
     due_ms: u64,
 }
 
 #[derive(Debug, Default)]
 struct Resource {
-    /// The run under way.
+    /// The number of the run in progress.
     running: Option<u64>,
     queue: VecDeque<Queued>,
     recurring: BTreeMap<(String, u64), Recurring>,
@@ -89,24 +92,24 @@ struct Resource {
 #[derive(Debug)]
 struct Run {
     call_id: u64,
-    /// What is run; none for a fencing.
+    /// `None` for a fencing.
     operation: Option<Operation>,
     queue_time_ms: u64,
-    /// Cancelled while it ran: its end is told to nobody.
+    /// Whether the operation was cancelled while it ran. Its result is not reported.
     dropped: bool,
 }
 
-/// The executor as a state machine: feed it with [`Engine::handle`], then take [`Engine::poll_output`] until it is empty.
+/// The executor's state machine. Call [`Engine::handle`], then [`Engine::poll_output`] until it returns `None`.
 #[derive(Debug)]
 pub struct Engine {
     state: JournalState,
     resources: BTreeMap<String, Resource>,
     runs: BTreeMap<u64, Run>,
-    /// Fencings that wait for their delay, by call id: not before.
+    /// Fencings that wait for their delay: the earliest start time, by call id.
     delayed_fencings: BTreeMap<u64, u64>,
-    /// Accepted, and on their way to the journal.
+    /// Accepted requests that are being written to the journal, by call id, each with the time of acceptance.
     recording: BTreeMap<u64, (Record, u64)>,
-    /// The probes that are being repeated with the resource's previous agent, by call id, and how they had ended.
+    /// Probes that are being repeated with the resource's previous agent, by call id, each with its first result.
     repeated_probes: BTreeMap<u64, (Operation, End)>,
     concurrent_runs_limit: usize,
     shutting_down: bool,
@@ -115,9 +118,9 @@ pub struct Engine {
 }
 
 impl Engine {
-    /// Takes over what a journal tells, after the processes of `state.runs` have been ended. Operations that were under way
-    /// are told as failed, except monitors and stops: they are run again, because their loss says nothing of the resource and
-    /// repeating them is harmless by their definition. Returns what was under way.
+    /// Creates an engine from a journal's state, and also returns the interrupted operations. The caller must have ended the
+    /// processes of `state.runs`. Interrupted operations are reported as failed, except monitors and stops. Those run again,
+    /// because their loss proves nothing about the resource, and they are idempotent by definition.
     pub fn recover(state: JournalState, concurrent_runs_limit: usize, now: Now) -> (Self, Vec<OperationKey>) {
         let mut engine = Self {
             state,
@@ -167,12 +170,12 @@ impl Engine {
         interrupted
     }
 
-    /// What the executor must not lose.
+    /// The state that the journal preserves.
     pub fn state(&self) -> &JournalState {
         &self.state
     }
 
-    /// When to feed [`Input::Timeout`], on the clock of [`Now::monotonic_ms`].
+    /// The time at which [`Input::Timeout`] is due, on the clock of [`Now::monotonic_ms`].
     pub fn poll_timeout(&self) -> Option<u64> {
         let fencings = self.delayed_fencings.values().copied();
         let idle = self.resources.values().filter(|resource| resource.running.is_none());
@@ -184,12 +187,10 @@ impl Engine {
         fencings.chain(operations.filter(|_| !full)).min()
     }
 
-    /// What to do next.
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }
 
-    /// Takes one input in.
     pub fn handle(&mut self, now: Now, input: Input) {
         match input {
             Input::Connected => self.send_unacknowledged(),
@@ -248,7 +249,7 @@ impl Engine {
             }
             Request::Shutdown => {
                 self.shutting_down = true;
-                // They come back with the next executor: the journal keeps them.
+                // The journal keeps the recurring operations, so the next executor resumes them.
                 self.resources.values_mut().for_each(|resource| resource.recurring.clear());
             }
         }
@@ -264,12 +265,13 @@ impl Engine {
         }
     }
 
-    /// Takes an operation on: its agent begins when the journal has it (`recorded`) and the resource is free.
+    /// Accepts or refuses an operation. Its agent starts once the journal has it (`recorded`) and the resource is idle.
     fn accept(&mut self, now: Now, mut operation: Operation) {
         if self.is_known(&operation) {
             return;
         }
-        // What runs is stopped as it was started, although it may be configured in another way by now, or not any more.
+        // Stop a resource with the agent and parameters that it runs with. Its configuration may have changed or been deleted
+        // since.
         if matches!(operation.task.as_str(), "stop" | "demote")
             && let Some(known) = self.state.operation_in_force(&operation.resource, &operation.agent)
         {
@@ -282,7 +284,8 @@ impl Engine {
         let refused = self.start_refusal.clone().filter(|_| operation.begins_something());
         let reason = match self.refusal() {
             None if refused.as_ref().is_some_and(|refusal| refusal.lasting) => {
-                // Asked again and again, it would count as an order that never ends, for which the host is fenced.
+                // Fail it. If it were refused on every retry, it would count as an order that never ends, and the host would be
+                // fenced.
                 let reason = refused.map(|refusal| refusal.reason);
                 let end = End::bare(OcfExitCode::ERROR, OpStatus::ErrorHard, reason, now);
                 let call_id = self.take_call_id();
@@ -303,7 +306,7 @@ impl Engine {
             }));
         }
         if operation.interval_ms > 0 {
-            // The new one takes the place of the old one, which is not told as cancelled.
+            // The new operation replaces the old one, whose cancellation is not reported.
             self.cancel_recurring(&operation.key());
         }
         let call_id = self.take_call_id();
@@ -312,7 +315,7 @@ impl Engine {
         self.send(Output::RecordAcceptance(call_id, record));
     }
 
-    /// Whether an operation of this transition key was accepted before. When it has ended, its result is told again.
+    /// Whether an operation with this transition key was accepted before. If it has ended, its result is sent again.
     fn is_known(&mut self, operation: &Operation) -> bool {
         let same = |other: &Operation| {
             other.transition_key == operation.transition_key && other.key() == operation.key()
@@ -377,7 +380,7 @@ impl Engine {
                 self.cancel_what_is_void(&operation);
                 self.enqueue(call_id, &operation, now, accepted_ms);
             }
-            // Fencing is what helps when nothing else does: it is run in any case.
+            // Fencing is the last resort, so it runs even if the journal cannot be written.
             (Record::FenceAccepted { operation, .. }, _) => {
                 self.state.apply(&record);
                 self.delayed_fencings.insert(call_id, now.monotonic_ms.saturating_add(operation.delay_ms));
@@ -397,7 +400,7 @@ impl Engine {
         }
     }
 
-    /// An operation that changes what a resource is makes its recurring operations void: they looked for what it was.
+    /// Cancels a resource's recurring operations if `operation` changes its state or role, since they monitor the previous one.
     fn cancel_what_is_void(&mut self, operation: &Operation) {
         if !matches!(operation.task.as_str(), "start" | "stop" | "promote" | "demote" | "migrate_from") {
             return;

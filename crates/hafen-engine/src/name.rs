@@ -1,4 +1,4 @@
-//! The names of agents.
+//! Parsing and validation of agent names.
 
 use std::fmt;
 use std::str::FromStr;
@@ -8,20 +8,20 @@ use serde::{Deserialize, Serialize};
 /// The agent that calls a remote node: a mode of hafen's own executable, which needs no link.
 pub const REMOTE_CALL: &str = "remote-call";
 
-/// How a fence agent is spoken to.
+/// The calling convention of a fence agent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FenceFamily {
-    /// fence-agents: options on standard input, and a `status` that tells whether the target is on.
+    /// fence-agents: options on standard input, and `status` reports whether the target is on.
     FenceAgents,
-    /// cluster-glue's `external/NAME`: parameters in the environment; `status` tells about the device alone.
+    /// cluster-glue's `external/NAME`: parameters in the environment, and `status` reports only on the device.
     External,
-    /// `meatware`: a human does it, and says so.
+    /// `meatware`: an operator resets the host and confirms it.
     Meatware,
     /// `null`: nothing is done.
     Null,
 }
 
-/// The folder of cluster-glue's plugins in a type: `external/rackpdu`.
+/// The prefix of cluster-glue's plugins in an agent type, as in `external/rackpdu`.
 pub const EXTERNAL_PREFIX: &str = "external/";
 
 impl FenceFamily {
@@ -37,7 +37,7 @@ impl FenceFamily {
         }
     }
 
-    /// Whether the agent's `status` tells whether the target is off.
+    /// Whether the agent's `status` reports if the target is off.
     pub fn reads_back(self) -> bool {
         self == Self::FenceAgents
     }
@@ -57,12 +57,13 @@ pub enum AgentClass {
     Service,
     /// A unit of systemd.
     Systemd,
-    /// Scripts of Heartbeat 1 in `/etc/ha.d/resource.d`: `drbddisk`. Pacemaker has dropped them, the book uses them.
+    /// Scripts of Heartbeat 1 in `/etc/ha.d/resource.d`, such as `drbddisk`. Pacemaker has dropped this class, but the book "A
+    /// Practical Guide to Xen High Availability" uses it.
     Heartbeat,
 }
 
 impl AgentClass {
-    /// The name as it stands in the CIB's `class`.
+    /// The value of the CIB's `class` attribute.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Ocf => "ocf",
@@ -75,12 +76,11 @@ impl AgentClass {
     }
 }
 
-/// `class`, `provider` and `type` of a resource in the CIB: which agent it is.
+/// An agent's name: the `class`, `provider` and `type` of a resource in the CIB.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct AgentName {
-    /// The standard that it follows.
     pub class: AgentClass,
-    /// Who provides it (class `ocf` only): `heartbeat`, `pacemaker`, `hafen`.
+    /// Only for class `ocf`: `heartbeat`, `pacemaker`, `hafen`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub provider: Option<String>,
     /// The agent's own name: `IPaddr2`, `fence_ipmilan`, `external/rackpdu`.
@@ -88,10 +88,9 @@ pub struct AgentName {
     pub kind: String,
 }
 
-/// Why a text is no agent's name.
+/// An invalid agent name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AgentNameError {
-    /// The class is not one that is known here.
     #[error("unknown agent class {0:?}: known are ocf, stonith, lsb, service, systemd and heartbeat")]
     UnknownClass(String),
     /// A part is missing, or there is one too many.
@@ -99,7 +98,7 @@ pub enum AgentNameError {
         "{0:?} is no agent: expected ocf:PROVIDER:TYPE, or CLASS:TYPE for stonith, lsb, service, systemd and heartbeat"
     )]
     Form(String),
-    /// A provider or type that could name a file elsewhere.
+    /// The provider or type is empty or has forbidden characters, and so could name a file outside the agents' folder.
     #[error(
         "{0:?} cannot be part of an agent's name: only letters, digits and _ - . are, and no leading dot"
     )]
@@ -107,7 +106,7 @@ pub enum AgentNameError {
 }
 
 impl AgentName {
-    /// Puts a name together out of the CIB's three attributes.
+    /// Validates the CIB's three attributes, and builds a name from them.
     pub fn new(class: &str, provider: Option<&str>, kind: &str) -> Result<Self, AgentNameError> {
         let whole =
             || [Some(class), provider, Some(kind)].into_iter().flatten().collect::<Vec<_>>().join(":");
@@ -124,7 +123,7 @@ impl AgentName {
             _ => return Err(AgentNameError::UnknownClass(class.to_owned())),
         };
         let external = kind.strip_prefix(EXTERNAL_PREFIX).filter(|_| class == AgentClass::Stonith);
-        // Instances of units have an @, and what systemd-escape(1) writes a backslash.
+        // Unit instances contain an @, and the output of systemd-escape(1) may contain a backslash.
         let signs = if matches!(class, AgentClass::Systemd | AgentClass::Service) { "_-.@\\" } else { "_-." };
         for part in provider.into_iter().chain([external.unwrap_or(kind)]) {
             let allowed = |letter: char| letter.is_ascii_alphanumeric() || signs.contains(letter);
@@ -137,7 +136,7 @@ impl AgentName {
 }
 
 impl AgentName {
-    /// Whether it stands for a call to a remote node.
+    /// Whether this is the agent that calls a remote node.
     pub fn is_remote_call(&self) -> bool {
         self.kind == REMOTE_CALL && self.provider.as_deref() == Some("hafen")
     }

@@ -1,25 +1,25 @@
-//! How a run of an agent ended.
+//! The outcome of an agent's run: exit code, operation status and exit reason.
 
 use std::fmt;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// An exit code in OCF's meaning. Agents may also exit with codes that OCF does not define: they count as errors.
+/// An OCF exit code. Codes that OCF does not define count as errors.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct OcfExitCode(pub u8);
 
 impl OcfExitCode {
-    /// Done; for a monitor: running.
+    /// Success. For a monitor: running.
     pub const OK: Self = Self(0);
-    /// An error of no particular kind.
+    /// A generic error.
     pub const ERROR: Self = Self(1);
     /// A parameter is wrong for this host.
     pub const INVALID_PARAM: Self = Self(2);
     /// The agent does not know the action.
     pub const UNIMPLEMENTED: Self = Self(3);
-    /// The agent may not do what it must.
+    /// The agent lacks the necessary privileges.
     pub const INSUFFICIENT_PRIV: Self = Self(4);
     /// The agent or something that it needs is missing on this host.
     pub const NOT_INSTALLED: Self = Self(5);
@@ -36,7 +36,7 @@ impl OcfExitCode {
     /// Running in the promoted role, and likely to fail soon.
     pub const DEGRADED_PROMOTED: Self = Self(191);
 
-    /// Pacemaker's words for the code.
+    /// Pacemaker's description of the code.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::OK => "ok",
@@ -61,37 +61,37 @@ impl fmt::Display for OcfExitCode {
     }
 }
 
-/// Whether an operation came to its end, with the numbers of the CIB's `op-status`.
+/// The execution status of an operation, with the numbers of the CIB's `op-status`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(into = "i8", try_from = "i8")]
 #[repr(i8)]
 pub enum OpStatus {
     /// Not ended yet.
     Pending = -1,
-    /// The agent ended by itself: its exit code counts.
+    /// The agent exited by itself, so its exit code is valid.
     Done = 0,
-    /// Called off before it began.
+    /// Cancelled before it began.
     Cancelled = 1,
-    /// Did not end in its time and was killed.
+    /// The agent timed out and was killed.
     Timeout = 2,
     /// The agent does not know the action.
     NotSupported = 3,
-    /// It could not be run, or was killed.
+    /// The agent could not be run, or was killed.
     Error = 4,
-    /// An error that lasts on this host.
+    /// A permanent error on this host.
     ErrorHard = 5,
-    /// An error that lasts on all hosts.
+    /// A permanent error on all hosts.
     ErrorFatal = 6,
     /// There is no such agent on this host.
     NotInstalled = 7,
-    /// There is nobody to run it.
+    /// The node that should run the operation is not connected.
     NotConnected = 8,
-    /// The request makes no sense.
+    /// The request is invalid.
     Invalid = 9,
 }
 
 impl OpStatus {
-    /// The number as it stands in `op-status`.
+    /// The value of `op-status`.
     pub fn code(self) -> i8 {
         self as i8
     }
@@ -127,27 +127,24 @@ impl TryFrom<i8> for OpStatus {
     }
 }
 
-/// How a run of an agent ended.
+/// The outcome of an agent's run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outcome {
-    /// The agent's exit code, or the one that OCF has for what prevented it.
+    /// The agent's exit code, or the OCF code for the error that prevented one.
     pub rc: OcfExitCode,
-    /// Whether the run came to its end.
     pub status: OpStatus,
-    /// What went wrong, in the agent's words (`ocf-exit-reason:`) or ours.
+    /// The error, from the agent (`ocf-exit-reason:`) or from Hafen.
     pub exit_reason: Option<String>,
-    /// What it wrote to its standard output, as far as kept.
+    /// The agent's standard output, possibly truncated.
     pub stdout: String,
-    /// What it wrote to its standard error, as far as kept: beginning and end.
+    /// The agent's standard error. Of a long one, the beginning and the end are kept.
     pub stderr: String,
-    /// Whether it wrote more to its standard output than was kept.
     pub stdout_truncated: bool,
-    /// From its start to its end.
     pub exec_time: Duration,
 }
 
 impl Outcome {
-    /// The outcome of a run that never was.
+    /// Creates the outcome for an agent that did not run.
     pub fn not_run(rc: OcfExitCode, status: OpStatus, reason: impl Into<String>) -> Self {
         Self {
             rc,
@@ -169,10 +166,11 @@ impl Outcome {
 /// The longest exit reason that is kept, in characters.
 pub const EXIT_REASON_LIMIT_CHARS: usize = 500;
 
-/// What fence agents write after every error.
+/// The line that fence agents print after every error.
 const USAGE_HINT: &str = "Please use '-h' for usage";
 
-/// The last line that says anything, for agents that give no marked reason; without the time and the level before it.
+/// Returns the last meaningful line of `stderr`, without its timestamp and log level. It serves as the exit reason if the agent
+/// marks none.
 #[must_use]
 pub fn last_line(stderr: &str) -> Option<String> {
     let says = |line: &&str| !line.ends_with(USAGE_HINT);
@@ -184,7 +182,7 @@ pub fn last_line(stderr: &str) -> Option<String> {
     })
 }
 
-/// A line without its margins, cut to [`EXIT_REASON_LIMIT_CHARS`]. Nothing if it is empty.
+/// Trims a line and cuts it to [`EXIT_REASON_LIMIT_CHARS`]. Returns `None` if it is empty.
 pub fn shortened(line: &str) -> Option<String> {
     let line = line.trim();
     (!line.is_empty()).then(|| line.chars().take(EXIT_REASON_LIMIT_CHARS).collect())

@@ -1,7 +1,8 @@
-//! What the executor knows and must not lose: the fold of its journal's records. Pure.
+//! The executor's persistent state: the fold of its journal's records.
 //!
-//! The running executor changes its state only by applying records, and writes each of them to the journal. So what a new
-//! executor reads is what the lost one knew.
+//! An executor can crash while agents run and results are unacknowledged. The running executor therefore changes this state by
+//! applying records, and writes each of them to the journal. A new executor replays them and so knows what its predecessor knew.
+//! Otherwise it could lose a result, or run a start twice.
 
 use std::collections::BTreeMap;
 
@@ -16,141 +17,104 @@ use crate::wire::{AgentResult, FenceAgentResult, FenceOperation, Operation, Oper
 pub enum Record {
     /// The first record of a journal: the counters as they were when it was written.
     Header {
-        /// The version of the form of the journal.
+        /// The journal's format version.
         format: u32,
-        /// Which life of the host it tells of: what another life left running is gone.
+        /// The boot that the journal belongs to. Nothing from an earlier boot still runs.
         boot: String,
-        /// The next call id.
         next_call_id: u64,
-        /// The next sequence number of a result.
         next_sequence: u64,
-        /// The next number of a run.
         next_run: u64,
     },
     /// An operation is to be run.
-    Accepted {
-        /// Its call id.
-        call_id: u64,
-        /// The operation.
-        operation: Operation,
-    },
+    Accepted { call_id: u64, operation: Operation },
     /// A fence agent is to be run.
-    FenceAccepted {
-        /// Its call id.
-        call_id: u64,
-        /// The request.
-        operation: FenceOperation,
-    },
-    /// An agent is about to begin. Its own process writes this, before it becomes the agent.
+    FenceAccepted { call_id: u64, operation: FenceOperation },
+    /// An agent is about to start. The child process writes this record itself, before it executes the agent.
     Started {
-        /// The number of this run.
         run: u64,
-        /// What it runs for.
         call_id: u64,
         /// The agent's process, which leads a process group.
         pid: u32,
-        /// When that process was started, in ticks since boot.
+        /// The start time of that process, in ticks since boot.
         start_time_ticks: u64,
     },
-    /// A run ended with nothing to tell: a recurring operation that goes as before, or one that was cancelled meanwhile.
-    Ended {
-        /// The number of the run.
-        run: u64,
-    },
+    /// A run ended with nothing to report: a recurring operation's result is unchanged, the operation was cancelled, or it will
+    /// run again.
+    Ended { run: u64 },
     /// An operation has a result.
     Result {
-        /// The run that it is of, if there was one.
+        /// The run that produced the result, if an agent ran.
         run: Option<u64>,
-        /// The result.
         result: Box<AgentResult>,
     },
     /// A run of a fence agent has a result.
     FenceResult {
-        /// The run that it is of, if there was one.
+        /// The run that produced the result, if an agent ran.
         run: Option<u64>,
-        /// What was asked for.
         call_id: u64,
-        /// The result.
         result: Box<FenceAgentResult>,
     },
-    /// The daemon has taken over a result.
-    Acknowledged {
-        /// Its sequence number.
-        sequence: u64,
-    },
-    /// An operation is not to be run (any more).
-    Cancelled {
-        /// Its call id.
-        call_id: u64,
-    },
-    /// The history of a resource, or of one of its tasks, does not count any more.
+    /// The daemon has acknowledged a result.
+    Acknowledged { sequence: u64 },
+    /// An operation is cancelled.
+    Cancelled { call_id: u64 },
+    /// The history of a resource, or of one of its tasks, is erased.
     Forgotten {
-        /// The resource.
         resource: String,
         /// Only this task and interval in milliseconds.
         only: Option<(String, u64)>,
     },
-    /// A rewritten journal's memory of a result.
+    /// A result that is carried over into a rewritten journal.
     Remembered {
-        /// The result.
         result: Box<AgentResult>,
-        /// Whether it is the last one of its operation.
+        /// Whether this is the last result of its operation.
         last: bool,
-        /// Whether it is the last failure of its operation.
+        /// Whether this is the last failure of its operation.
         failure: bool,
-        /// Whether the daemon has still to acknowledge it.
         unacknowledged: bool,
     },
 }
 
-/// The version of the form of the journal.
+/// The journal's format version.
 pub const JOURNAL_FORMAT: u32 = 1;
 
 /// A run of an agent that has not ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RunOfAgent {
-    /// What it runs for.
     pub call_id: u64,
     /// The agent's process and process group.
     pub pid: u32,
-    /// When that process was started, in ticks since boot.
+    /// The start time of that process, in ticks since boot.
     pub start_time_ticks: u64,
 }
 
-/// What is known of the past of one operation key.
+/// The history of one operation key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
-    /// The last result.
     pub last: Option<AgentResult>,
     /// The last result that was a failure.
     pub failure: Option<AgentResult>,
 }
 
-/// A result of either kind.
+/// The result of an operation or of a fencing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AnyResult {
-    /// Of a resource's operation.
     Operation(Box<AgentResult>),
-    /// Of a fencing.
     Fence(Box<FenceAgentResult>),
 }
 
 /// The fold of the journal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JournalState {
-    /// The next call id.
     pub next_call_id: u64,
-    /// The next sequence number of a result.
     pub next_sequence: u64,
-    /// The next number of a run.
     pub next_run: u64,
-    /// Operations to be run, and recurring ones as long as they recur, by call id.
+    /// Unfinished one-time operations and active recurring ones, by call id.
     pub operations: BTreeMap<u64, Operation>,
     /// Fencings to be run or running, by call id.
     pub fencings: BTreeMap<u64, FenceOperation>,
-    /// Runs under way, by their number.
+    /// Runs in progress, by number.
     pub runs: BTreeMap<u64, RunOfAgent>,
-    /// The past.
     pub history: BTreeMap<OperationKey, History>,
     /// Results that the daemon has not acknowledged, by sequence number.
     pub unacknowledged: BTreeMap<u64, AnyResult>,
@@ -172,7 +136,7 @@ impl Default for JournalState {
 }
 
 impl JournalState {
-    /// Takes a record in. Records that fit nothing (of a damaged journal) change nothing.
+    /// Applies a record. A record of a damaged journal that refers to nothing known has no effect.
     pub fn apply(&mut self, record: &Record) {
         match record {
             Record::Header { next_call_id, next_sequence, next_run, .. } => {
@@ -217,7 +181,7 @@ impl JournalState {
         if result.operation.interval_ms == 0 {
             self.operations.remove(&result.call_id);
         } else {
-            // A newer result of a recurring operation says all that an older one did.
+            // A newer result of a recurring operation supersedes the older ones.
             let key = result.operation.key();
             self.unacknowledged.retain(|_, other| match other {
                 AnyResult::Operation(other) => other.operation.key() != key,
@@ -244,7 +208,7 @@ impl JournalState {
         }
     }
 
-    /// Of a cancelled operation only its last failure remains known.
+    /// Cancels an operation, and keeps only its last failure in the history.
     fn cancel(&mut self, call_id: u64) {
         let Some(operation) = self.operations.remove(&call_id) else { return };
         let key = operation.key();
@@ -268,8 +232,8 @@ impl JournalState {
         });
     }
 
-    /// The operation that made a resource active or found it so. One of another agent than the configured one counts only if the
-    /// resource has not been found stopped since, or been started or probed by a different agent.
+    /// Returns the operation that made a resource active or found it active. If its agent is not the configured one, it counts
+    /// only if the resource has not since been found stopped, or been started or probed by a different agent.
     pub fn operation_in_force(&self, resource: &str, configured: &AgentName) -> Option<&Operation> {
         let first = OperationKey { resource: resource.to_owned(), task: String::new(), interval_ms: 0 };
         let its = self.history.range(first..).take_while(|(key, _)| key.resource == resource);
@@ -336,15 +300,15 @@ impl JournalState {
 }
 
 impl AgentResult {
-    /// Whether the resource is since then active with this operation's parameters, or stopped.
+    /// Whether this result shows that the resource is either active with this operation's parameters, or stopped by it.
     fn tells_what_is_active(&self) -> bool {
         let task = self.operation.task.as_str();
         let tells = matches!(task, "start" | "stop" | "migrate_from" | "reload" | "reload-agent" | "monitor");
         tells && self.end.finds_running()
     }
 
-    /// Whether the operation did not end as it was meant to: with the exit code that its transition key names, or else one
-    /// that means success for its task.
+    /// Whether the operation failed. Success is the exit code that its transition key expects, or without one any code that means
+    /// success. A probe succeeds if it finds the resource either running or stopped.
     pub fn is_failure(&self) -> bool {
         if self.end.op_status != OpStatus::Done {
             return true;

@@ -1,7 +1,8 @@
-//! The rules for a host's watchdog.
+//! The rules for feeding a host's watchdog.
 //!
-//! It is fed while the daemon's last report allows that and is no older than `daemon-restart-timeout`. All times are the host's
-//! uptime in milliseconds, so that the next executor can go on with them.
+//! With watchdog fencing, the other hosts take over this host's resources after a timeout, so the host must be reset by then. The
+//! watchdog is therefore fed only while the daemon's last report allows it and is no older than `daemon-restart-timeout`. All
+//! times are the host's uptime in milliseconds, so that they stay valid for the next executor.
 
 mod plan;
 
@@ -9,32 +10,31 @@ use serde::{Deserialize, Serialize};
 
 pub use plan::{Done, Order, Plan, Refusal};
 
-/// The timeout that is wanted of a watchdog which no one counts on any more and which cannot be stopped, in milliseconds: the
-/// longer, the more time there is for a next executor, or for the host to shut down.
+/// The timeout for a watchdog that no host relies on any more and that cannot be stopped. It is long, to leave time for the next
+/// executor to start or for the host to shut down.
 pub const IDLE_TIMEOUT_MS: u64 = 60_000;
 
-/// How long a watchdog is to wait after it was last fed, before it resets the host.
+/// The requested timeout of a watchdog: the time from the last feed to the host's reset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Wish {
-    /// Best this long, in milliseconds; 0: no watchdog is wanted.
+    /// The preferred timeout. 0 means that no watchdog is wanted.
     pub timeout_ms: u64,
-    /// No longer than this, in milliseconds: then the other hosts take this one for reset.
+    /// The longest acceptable timeout. After that, the other hosts assume that this one was reset.
     pub limit_ms: u64,
 }
 
 impl Wish {
-    /// Nobody counts on the watchdog.
+    /// No host relies on the watchdog.
     pub const NONE: Self = Self { timeout_ms: 0, limit_ms: u64::MAX };
-    /// For one that goes on although nobody counts on it.
+    /// The timeout for a watchdog that keeps running although no host relies on it.
     pub const IDLE: Self = Self { timeout_ms: IDLE_TIMEOUT_MS, limit_ms: u64::MAX };
 }
 
 /// A watchdog's plan, and the daemon's permission to feed it.
 #[derive(Debug)]
 pub struct Feeding {
-    /// When it is armed, fed and disarmed.
     pub plan: Plan,
-    /// Until when the daemon's last report allows feeding.
+    /// The time until which the daemon's last report allows feeding.
     pub allowed_until_ms: Option<u64>,
     daemon_restart_timeout_ms: u64,
 }
@@ -65,7 +65,7 @@ impl Feeding {
         self.plan.next(now_ms, self.allowed_until_ms.is_some_and(|until_ms| now_ms <= until_ms))
     }
 
-    /// Why nothing may be started on this host now.
+    /// The reason why nothing may start on this host, if any.
     pub fn refusal(&self) -> Option<Refusal> {
         self.plan.refusal(self.daemon_restart_timeout_ms)
     }

@@ -1,12 +1,12 @@
-//! What daemon and executor say to each other: frames over a Unix stream socket.
+//! The protocol between daemon and executor: frames over a Unix stream socket.
 //!
-//! A frame is the length of what follows as a big-endian `u32`, then one JSON object: a [`Request`] from the daemon, an
-//! [`Event`] from the executor. The daemon's first request is [`Request::Hello`], the executor's first event
-//! [`Event::Welcome`] or [`Event::Rejected`]. There is one daemon at a time: a new connection ends the one before.
+//! A frame is a big-endian `u32` length, then one JSON object: a [`Request`] from the daemon, or an [`Event`] from the executor.
+//! The daemon's first request is [`Request::Hello`], and the executor's first event is [`Event::Welcome`] or [`Event::Rejected`].
+//! There is one daemon at a time: a new connection ends the previous one.
 //!
-//! Results are delivered at least once: each stays with the executor, also across its own crash, until the daemon has
-//! acknowledged its `sequence`, and is sent again to each new daemon, in order, right after the welcome. Requests are
-//! delivered at most once; an [`Operation`] that is sent again with the same non-empty transition key is never run again.
+//! Results are delivered at least once. The executor keeps each, even across its own crash, until the daemon has acknowledged its
+//! `sequence`. It sends them again to each new daemon, in order, right after the welcome. Requests are delivered at most once. An
+//! [`Operation`] that is sent again with the same non-empty transition key is not run again.
 
 use std::collections::BTreeMap;
 
@@ -15,16 +15,16 @@ use serde::{Deserialize, Serialize};
 
 /// The version of this protocol. Both sides must speak the same.
 pub const PROTOCOL_VERSION: u32 = 1;
-/// The longest frame, in bytes, without its length.
+/// Size limit of a frame, without its length prefix.
 pub const FRAME_LENGTH_LIMIT_BYTES: usize = 2 * 1024 * 1024;
-/// The longest operation, in bytes of JSON.
+/// Size limit of an operation, as JSON.
 pub const OPERATION_LENGTH_LIMIT_BYTES: usize = 64 * 1024;
-/// How much of an agent's standard output a result carries, in bytes.
+/// Limit of an agent's standard output in a result.
 pub const STDOUT_EXCERPT_BYTES: usize = 4 * 1024;
-/// How much of an agent's standard error a result carries, in bytes.
+/// Limit of an agent's standard error in a result.
 pub const STDERR_EXCERPT_BYTES: usize = 4 * 1024;
 
-/// What the daemon asks.
+/// A request from the daemon to the executor.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "request", rename_all = "snake_case")]
 pub enum Request {
@@ -33,54 +33,45 @@ pub enum Request {
         /// [`PROTOCOL_VERSION`] of the daemon.
         protocol: u32,
     },
-    /// Run an operation of a resource; with an interval: now, and again that long after each end, until cancelled.
+    /// Run an operation of a resource. A recurring one runs again one interval after each end, until it is cancelled.
     Execute(Operation),
     /// Run a fence agent.
     Fence(FenceOperation),
-    /// End a recurring operation. Answered by [`Event::Cancelled`]; a run under way ends, and its result is dropped.
-    CancelRecurring {
-        /// The resource.
-        resource: String,
-        /// The task.
-        task: String,
-        /// The interval in milliseconds.
-        interval_ms: u64,
-    },
-    /// Forget the history of a resource, or of one of its tasks. Recurring operations that it covers end.
+    /// Cancel a recurring operation. The reply is [`Event::Cancelled`]. A run in progress finishes, and its result is dropped.
+    CancelRecurring { resource: String, task: String, interval_ms: u64 },
+    /// Erase the history of a resource, or of one of its tasks. This cancels the recurring operations that it covers.
     ForgetResource {
-        /// The resource.
         resource: String,
         /// Only this task and interval in milliseconds.
         only: Option<(String, u64)>,
     },
-    /// Everything that the executor knows. Answered by [`Event::Snapshot`]s.
+    /// List everything that the executor knows. The reply is one or more [`Event::Snapshot`]s.
     List,
-    /// The daemon has taken over the result with this sequence number.
+    /// Acknowledge the result with this sequence number, so that the executor does not send it again.
     Acknowledge {
         /// [`AgentResult::sequence`] or [`FenceAgentResult::sequence`].
         sequence: u64,
     },
-    /// The daemon lives, and says whether the watchdog may be fed.
+    /// The daemon's heartbeat, which reports whether the watchdog may be fed.
     Report {
-        /// Quorate, or the policy permits, or everything is stopped.
+        /// True if the host has quorum, the policy permits it, or everything is stopped.
         allow_watchdog: bool,
-        /// How long the watchdog waits after it was last fed, in milliseconds; 0: it is not wanted and is disarmed, because
-        /// nobody counts on it or the host has left with everything stopped. Nothing: the daemon does not know yet.
+        /// The requested watchdog timeout. 0 disarms the watchdog, because no host relies on it or this host has left with
+        /// everything stopped. `None` if the daemon does not know yet.
         #[serde(default)]
         watchdog_timeout_ms: Option<u64>,
-        /// The longest timeout with which the watchdog resets this host before the others take it for reset, in milliseconds.
-        /// Nothing, from an older daemon: no longer than wanted.
+        /// The longest timeout with which this host is reset before the other hosts assume that it was. An older daemon sends
+        /// `None`, and the limit is then the requested timeout.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         watchdog_limit_ms: Option<u64>,
     },
-    /// The metadata of an agent. Answered by [`Event::Metadata`].
+    /// Get the metadata of an agent. The reply is [`Event::Metadata`].
     Metadata {
-        /// Given back with the answer.
+        /// Returned with the reply.
         request_id: u64,
-        /// The agent.
         agent: AgentName,
     },
-    /// End when no operation is under way any more. Recurring operations end at once. The journal is kept.
+    /// Exit once no operation is in progress. Recurring operations end at once. The journal is kept.
     Shutdown,
 }
 
@@ -89,24 +80,22 @@ pub enum Request {
 pub struct Operation {
     /// The resource's id, for an instance of a clone with its number: `vm1`, `ping:0`.
     pub resource: String,
-    /// Its agent.
     pub agent: AgentName,
     /// The agent's action: `start`, `stop`, `monitor`, `migrate_to`, ...
     pub task: String,
-    /// For a recurring operation the time between an end and the next beginning, else 0. In milliseconds.
+    /// For a recurring operation, the time from the end of one run to the start of the next. Otherwise 0.
     pub interval_ms: u64,
-    /// How long it may take, in milliseconds.
     pub timeout_ms: u64,
-    /// Wait this long before the first run, in milliseconds.
+    /// Delay before the first run.
     #[serde(default)]
     pub start_delay_ms: u64,
     /// The resource's parameters (`OCF_RESKEY_NAME`).
     pub parameters: BTreeMap<String, String>,
     /// Meta attributes (`OCF_RESKEY_CRM_meta_NAME`), by their names without the prefix `CRM_meta_`.
     pub meta: BTreeMap<String, String>,
-    /// Which action of which transition this is; given back with the result. May be empty.
+    /// Identifies the action and its transition, and is returned with the result. May be empty.
     pub transition_key: String,
-    /// The daemon's own words, given back with the result.
+    /// Opaque data of the daemon, returned with the result.
     #[serde(default)]
     pub user_data: String,
 }
@@ -114,7 +103,7 @@ pub struct Operation {
 /// A run of a fence agent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FenceOperation {
-    /// Which fencing this is: the same id is not run twice while it is under way.
+    /// The fencing's id. A request with the id of a fencing in progress is ignored.
     pub id: String,
     /// The fence device's resource id.
     pub device: String,
@@ -122,43 +111,38 @@ pub struct FenceOperation {
     pub agent: String,
     /// `on`, `off`, `reboot`, `status`, `monitor` or `list`.
     pub action: String,
-    /// The host that it is about, by its cluster name (`nodename`).
+    /// The target's name in the cluster (`nodename`).
     pub target: Option<String>,
-    /// The host's name in the device (`port` and `plug`), when it has another one there.
+    /// The target's name at the device (`port` and `plug`), if that differs.
     pub port: Option<String>,
     /// The device's parameters.
     pub parameters: BTreeMap<String, String>,
-    /// How long it may take, in milliseconds.
     pub timeout_ms: u64,
-    /// Wait this long before the run, in milliseconds (`pcmk_delay_base` and `pcmk_delay_max` are the daemon's to decide).
+    /// Delay before the run. The executor does not evaluate `pcmk_delay_base` and `pcmk_delay_max`: the daemon does.
     #[serde(default)]
     pub delay_ms: u64,
 }
 
-/// What the executor says.
+/// A message from the executor to the daemon.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
 pub enum Event {
-    /// The first event of a connection that goes on.
+    /// The first event of an accepted connection.
     Welcome {
         /// [`PROTOCOL_VERSION`] of the executor.
         protocol: u32,
-        /// The executor's process id.
         executor_pid: u32,
-        /// This boot of the kernel.
+        /// The kernel's boot ID.
         boot_id: String,
-        /// Operations that a lost executor left under way. Their processes are gone. Monitors and stops are run again, of
-        /// each other one a failed result follows.
+        /// Operations that were in progress when the previous executor was lost. Their processes are gone. Monitors and stops run
+        /// again, and a failed result follows for each other one.
         recovered: Vec<OperationKey>,
         /// Records of the journal that could not be read.
         journal_records_lost: u64,
     },
-    /// The only event of a connection that does not go on.
-    Rejected {
-        /// Why.
-        reason: String,
-    },
-    /// An operation ended; a recurring one: the first time, and each time that it ended in another way than before.
+    /// The only event of a rejected connection.
+    Rejected { reason: String },
+    /// An operation ended. A recurring one reports its first result, and then each result that differs from the previous one.
     Result(Box<AgentResult>),
     /// A run of a fence agent ended.
     FenceResult(Box<FenceAgentResult>),
@@ -170,51 +154,44 @@ pub enum Event {
         task: String,
         /// The transition key of the request.
         transition_key: String,
-        /// Why.
         reason: String,
     },
-    /// Whether resources may be started on this host. Told when that changes, and after the first [`Request::Report`] with a
-    /// `watchdog_limit_ms`: daemons without it do not know this event.
+    /// Whether resources may start on this host. Sent after the first [`Request::Report`] with a `watchdog_limit_ms`, and on each
+    /// change. Daemons without that field do not know this event.
     Starts {
-        /// Why not; nothing: they may.
+        /// The reason if starts are refused.
         refused: Option<String>,
     },
-    /// A recurring operation ended on request, or because an operation of its resource made it void.
+    /// A recurring operation was cancelled, on request or because another operation changed its resource's state.
     Cancelled {
-        /// Which.
         key: OperationKey,
-        /// Whether there was one.
+        /// Whether such an operation existed.
         found: bool,
     },
-    /// A part of what the executor knows, in order of sequence numbers.
+    /// One part of the reply to [`Request::List`]. Results are in order of their sequence numbers.
     Snapshot {
-        /// This part.
         operations: Vec<KnownOperation>,
-        /// Whether it is the last one.
+        /// Whether this is the last part.
         last: bool,
     },
     /// The metadata of an agent.
     Metadata {
-        /// The id of the request.
         request_id: u64,
-        /// The XML, or why there is none.
+        /// The XML, or the error.
         outcome: Result<String, String>,
     },
 }
 
-/// What tells operations of a host apart: an operation replaces the one with the same key.
+/// Identifies an operation on a host. An operation replaces the one with the same key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct OperationKey {
-    /// The resource's id.
     pub resource: String,
-    /// The task.
     pub task: String,
     /// The interval in milliseconds, 0 for an operation that does not recur.
     pub interval_ms: u64,
 }
 
 impl Operation {
-    /// What tells this operation from others.
     pub fn key(&self) -> OperationKey {
         OperationKey {
             resource: self.resource.clone(),
@@ -224,52 +201,47 @@ impl Operation {
     }
 }
 
-/// How an operation ended.
+/// The result of an operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AgentResult {
-    /// Rises with every result of a boot; to be acknowledged.
+    /// Increases with every result of a boot. The daemon acknowledges this number.
     pub sequence: u64,
-    /// Rises with every operation of a boot; all results of one recurring operation carry the same.
+    /// Increases with every operation of a boot. All results of one recurring operation have the same.
     pub call_id: u64,
-    /// The operation as it was asked for, parameters included.
+    /// The operation, including its parameters.
     pub operation: Operation,
-    /// The end itself.
     #[serde(flatten)]
     pub end: End,
-    /// The last change of the return code, in seconds since 1970 (`last-rc-change`).
+    /// The last change of the return code, in seconds since the Unix epoch (`last-rc-change`).
     pub last_rc_change_seconds: u64,
-    /// From the acceptance to the beginning of the run, in milliseconds.
+    /// Time from the acceptance to the start of the run.
     pub queue_time_ms: u64,
 }
 
-/// How a run of a fence agent ended.
+/// The result of a fence agent's run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FenceAgentResult {
-    /// Rises with every result of a boot; to be acknowledged.
+    /// Increases with every result of a boot. The daemon acknowledges this number.
     pub sequence: u64,
-    /// The request.
     pub operation: FenceOperation,
-    /// The end itself. For `status`: rc 0 is on, 2 is off.
+    /// For `status`, rc 0 means on and 2 means off.
     #[serde(flatten)]
     pub end: End,
 }
 
-/// The end of a run.
+/// The outcome of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct End {
-    /// The agent's exit code, or the one that OCF has for what prevented it.
+    /// The agent's exit code, or the OCF code for the error that prevented one.
     pub rc: OcfExitCode,
-    /// Whether the run came to its end.
     pub op_status: OpStatus,
-    /// What went wrong.
     pub exit_reason: Option<String>,
-    /// Of the standard output, [`STDOUT_EXCERPT_BYTES`] at most.
+    /// At most [`STDOUT_EXCERPT_BYTES`] of the standard output.
     pub stdout: String,
-    /// Of the standard error, [`STDERR_EXCERPT_BYTES`] at most.
+    /// At most [`STDERR_EXCERPT_BYTES`] of the standard error.
     pub stderr: String,
-    /// When the run began, in seconds since 1970 (`last-run`).
+    /// The run's start time, in seconds since the Unix epoch (`last-run`).
     pub started_at_seconds: u64,
-    /// How long the run took, in milliseconds.
     pub exec_time_ms: u64,
 }
 
@@ -277,35 +249,17 @@ pub struct End {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "state", rename_all = "snake_case")]
 pub enum KnownOperation {
-    /// Waiting for another operation of its resource, for its delay, or for a free place.
-    Queued {
-        /// Its call id.
-        call_id: u64,
-        /// The operation.
-        operation: Operation,
-    },
-    /// Its agent runs.
-    Running {
-        /// Its call id.
-        call_id: u64,
-        /// The operation.
-        operation: Operation,
-    },
-    /// Armed: it runs again and again, and does not run at this moment.
-    Recurring {
-        /// Its call id.
-        call_id: u64,
-        /// The operation.
-        operation: Operation,
-    },
-    /// A fence agent runs.
-    Fencing {
-        /// The request.
-        operation: FenceOperation,
-    },
+    /// Waiting for another operation of its resource, for its delay, or for a free slot.
+    Queued { call_id: u64, operation: Operation },
+    /// The operation's agent is running.
+    Running { call_id: u64, operation: Operation },
+    /// A recurring operation between two runs.
+    Recurring { call_id: u64, operation: Operation },
+    /// A fencing is running, or waits for its delay.
+    Fencing { operation: FenceOperation },
     /// The last result of an operation with this key.
     LastResult(Box<AgentResult>),
-    /// The last result of an operation with this key that was an error, when that is not the last one.
+    /// The last failure of an operation with this key, if that is not also its last result.
     LastFailure(Box<AgentResult>),
 }
 

@@ -1,4 +1,4 @@
-//! The daemon's side of the socket.
+//! The daemon's side of the executor's socket.
 
 use std::io;
 use std::path::Path;
@@ -10,29 +10,27 @@ use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 use crate::frame::{FrameReader, encode};
 use crate::wire::{Event, OperationKey, PROTOCOL_VERSION, Request};
 
-/// Why the executor cannot be spoken to.
+/// An error in communicating with the executor.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
-    /// The socket.
     #[error("the connection to the executor: {0}")]
     Io(#[from] io::Error),
-    /// The executor has ended, or another daemon has taken this one's place.
+    /// The executor has exited, or another daemon has replaced this one.
     #[error("the executor has closed the connection")]
     Closed,
-    /// The executor does not want this daemon.
+    /// The executor has rejected this daemon.
     #[error("the executor refuses the connection: {0}")]
     Rejected(String),
-    /// The executor said something else than a welcome.
+    /// The executor's first event was neither a welcome nor a rejection.
     #[error("the executor does not keep to the protocol: it began with {0}")]
     Unexpected(String),
 }
 
-/// What the executor says of itself first.
+/// The contents of the executor's first event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Welcome {
-    /// The executor's process id.
     pub executor_pid: u32,
-    /// This boot of the kernel.
+    /// The kernel's boot ID.
     pub boot_id: String,
     /// See [`Event::Welcome`].
     pub recovered: Vec<OperationKey>,
@@ -67,14 +65,14 @@ pub async fn connect(socket: &Path) -> Result<(RequestSender, EventReceiver, Wel
 }
 
 impl RequestSender {
-    /// Sends one request. Must not be dropped before its end: half a request would be left.
+    /// Sends one request. The future is not cancel-safe: dropping it can leave half a frame on the socket.
     pub async fn send(&mut self, request: &Request) -> Result<(), ClientError> {
         Ok(self.0.write_all(&encode(request)?).await?)
     }
 }
 
 impl EventReceiver {
-    /// The next event. Nothing is lost when the future is dropped.
+    /// Returns the next event. The future is cancel-safe.
     pub async fn receive(&mut self) -> Result<Event, ClientError> {
         self.0.next().await?.ok_or(ClientError::Closed)
     }

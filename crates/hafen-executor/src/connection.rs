@@ -1,4 +1,5 @@
-//! Connections of daemons, as seen from the executor.
+//! The executor's side of a daemon's connection. Each connection is read and written by tasks of its own, with limits on time and
+//! size. A daemon that hangs therefore cannot block the loop that runs agents and feeds the watchdog.
 
 use std::io;
 use std::time::Duration;
@@ -14,19 +15,18 @@ use crate::frame::{FrameReader, encode};
 use crate::hung::Pulse;
 use crate::wire::{Event, OPERATION_LENGTH_LIMIT_BYTES, PROTOCOL_VERSION, Request};
 
-/// How long a connection may take until its `Hello`.
+/// Timeout for a new connection's `Hello`.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
-/// Events that wait to be read by a daemon; one that does not read them loses its connection, and no result.
+/// Limit of events queued for a daemon. One that does not read them loses its connection, but no result.
 const QUEUED_EVENTS_LIMIT: usize = 8192;
 
-/// What comes in from connections.
+/// An event of a connection. The number is the connection's id.
 #[derive(Debug)]
 pub(crate) enum Incoming {
-    /// A daemon has said hello: it takes the place of the one before.
+    /// A daemon has sent its hello, and replaces the previous one.
     Daemon(u64, OwnedWriteHalf, Option<UCred>),
-    /// It asks.
     Request(u64, Request),
-    /// It is gone.
+    /// The connection has closed, for this reason.
     Closed(u64, String),
 }
 
@@ -35,7 +35,7 @@ pub(crate) enum Incoming {
 pub(crate) struct DaemonConnection {
     pub(crate) id: u64,
     events: mpsc::Sender<Vec<u8>>,
-    /// From its first report on.
+    /// Detects a hang. It is set from the daemon's first report on.
     pub(crate) pulse: Option<Pulse>,
     pub(crate) peer: Option<UCred>,
 }
@@ -53,7 +53,7 @@ impl DaemonConnection {
         Self { id, events, pulse: None, peer }
     }
 
-    /// Queues an event. The error: the daemon is gone, or does not read.
+    /// Queues an event. Fails if the daemon is gone or does not read.
     pub(crate) fn send(&self, event: &Event) -> io::Result<()> {
         let frame = encode(event)?;
         self.events.try_send(frame).map_err(|error| io::Error::other(error.to_string()))
@@ -96,7 +96,7 @@ async fn read(id: u64, stream: UnixStream, incoming: &mpsc::Sender<Incoming>) ->
     Ok(())
 }
 
-/// Operations stay in memory and in the journal: they must not be long.
+/// Rejects an oversized operation, because operations are kept in memory and in the journal.
 fn check(request: &Request) -> io::Result<()> {
     let length = match request {
         Request::Execute(operation) => serde_json::to_vec(operation)?.len(),

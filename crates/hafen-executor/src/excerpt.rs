@@ -1,10 +1,10 @@
-//! How much of an agent's output is passed on.
+//! Truncates an agent's output for the daemon.
 
 use hafen_agents::Outcome;
 
 use crate::wire::{End, STDERR_EXCERPT_BYTES, STDOUT_EXCERPT_BYTES};
 
-/// An outcome as it goes over the wire.
+/// Converts an outcome to its wire form, with the beginning of stdout and the end of stderr.
 pub(crate) fn end_of(outcome: Outcome, started_at_seconds: u64) -> End {
     let Outcome { rc, status: op_status, exit_reason, stdout, stderr, exec_time, .. } = outcome;
     let stdout = beginning(&stdout, STDOUT_EXCERPT_BYTES).to_owned();

@@ -8,10 +8,10 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 
 use crate::wire::FRAME_LENGTH_LIMIT_BYTES;
 
-/// Bytes of a frame's length.
+/// Size of a frame's length prefix.
 const PREFIX_BYTES: usize = 4;
 
-/// A message as a frame.
+/// Encodes a message as a frame.
 pub(crate) fn encode(message: &impl Serialize) -> io::Result<Vec<u8>> {
     let mut frame = vec![0; PREFIX_BYTES];
     serde_json::to_writer(&mut frame, message)?;
@@ -40,7 +40,7 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
         Self { stream, buffer: Vec::new() }
     }
 
-    /// The next message; none when the stream has ended between two. Nothing is lost when the future is dropped.
+    /// Returns the next message, or `None` if the stream ends between two frames. The future is cancel-safe.
     pub(crate) async fn next<T: DeserializeOwned>(&mut self) -> io::Result<Option<T>> {
         loop {
             if let Some(message) = self.take()? {
@@ -68,7 +68,7 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
         let message = serde_json::from_slice(frame)?;
         self.buffer.drain(..PREFIX_BYTES + length);
         if self.buffer.is_empty() {
-            // One long frame must not cost its memory for ever.
+            // Release the memory that a long frame needed.
             self.buffer.shrink_to(16 * 1024);
         }
         Ok(Some(message))
@@ -98,7 +98,7 @@ mod tests {
         }
     }
 
-    /// The frames, in pieces of this length.
+    /// Returns a reader that gets the frames in pieces of this length.
     fn in_pieces(piece: usize) -> FrameReader<impl AsyncRead + Unpin> {
         let (mut write, read) = tokio::io::duplex(piece);
         tokio::spawn(async move {

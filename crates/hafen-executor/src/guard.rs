@@ -1,4 +1,6 @@
-//! The watchdog as the executor's loop holds it.
+//! Drives the watchdog from the executor's loop. An armed watchdog keeps running when an executor dies. Its state is therefore
+//! saved after each change, and the next executor reopens the device before anything slow. Otherwise a restart of the executor
+//! would reset a healthy host.
 
 use std::io;
 
@@ -8,27 +10,28 @@ use crate::ExecutorConfig;
 use crate::engine::Now;
 use crate::watchdog::{Done, Feeding, Keeper, Left, Memory, Order, Refusal, WatchdogConfig};
 
-/// How often it is looked whether an order has ended, in milliseconds.
+/// The pause between two polls for the result of an order.
 const LOOK_PAUSE_MS: u64 = 50;
-/// Why a host without a watchdog starts nothing.
+/// The error for a host that needs a watchdog and has none.
 const NO_WATCHDOG: &str = "this host has none: name it in the daemon's configuration (\"watchdog\")";
 
 pub(crate) struct Guard {
     feeding: Feeding,
-    /// Which one it is; the one that runs, where the configuration names another.
+    /// The watchdog in use. One that is already running takes precedence over the configured one.
     watchdog: Option<WatchdogConfig>,
     keeper: Option<Keeper>,
     memory: Memory,
-    /// What the memory holds.
+    /// The state that `memory` has saved.
     remembered: Option<Left>,
-    /// What was told last: why nothing may be started.
+    /// The last reported reason why nothing may start.
     refusal: Option<Refusal>,
-    /// What failed last: told once.
+    /// The last error, so that it is logged only once.
     trouble: Option<String>,
 }
 
 impl Guard {
-    /// Opens what an earlier executor of this boot left running, which feeds it once. To be called before anything that takes time.
+    /// Reopens a watchdog that an earlier executor of this boot left running, which feeds it once. Call this before anything
+    /// slow.
     pub(crate) fn start(config: &ExecutorConfig, boot_id: &str) -> io::Result<Self> {
         let memory = Memory::beside(&config.journal, boot_id);
         let remembered = memory.recall();
@@ -54,23 +57,23 @@ impl Guard {
         Ok(guard)
     }
 
-    /// The daemon reports: whether the watchdog may be fed, and what is wanted of it, if the daemon knows that yet.
+    /// Applies the daemon's report: whether the watchdog may be fed, and the requested timeout if the daemon knows it yet.
     pub(crate) fn reported(&mut self, allow: bool, timeout_ms: Option<u64>, limit_ms: Option<u64>) {
         self.feeding.reported(allow, timeout_ms, limit_ms, uptime_ms());
         self.remember();
     }
 
-    /// Whether it runs only because it cannot be stopped.
+    /// Whether the watchdog runs only because it cannot be stopped.
     pub(crate) fn is_idle(&self) -> bool {
         self.feeding.plan.is_idle()
     }
 
-    /// Why nothing may be started now.
+    /// The reason why nothing may start, if any.
     pub(crate) fn refusal(&self) -> Option<&Refusal> {
         self.refusal.as_ref()
     }
 
-    /// When to tend it next.
+    /// The time at which `tend` is due next.
     pub(crate) fn due_ms(&self, now: Now) -> Option<u64> {
         let is_busy = self.keeper.as_ref().is_some_and(|keeper| !keeper.is_free());
         let pause_ms = self.feeding.plan.due_ms()?.saturating_sub(uptime_ms());
@@ -81,7 +84,7 @@ impl Guard {
         }))
     }
 
-    /// Does what is due. Whether starts are refused, and why, where that has changed.
+    /// Carries out the orders that are due. Returns `Some` with the new refusal of starts if that has changed.
     pub(crate) fn tend(&mut self) -> Option<Option<Refusal>> {
         while let Some((order, result)) = self.keeper.as_mut().and_then(Keeper::ended) {
             self.done(order, result);
@@ -138,7 +141,7 @@ impl Guard {
         self.remember();
     }
 
-    /// Keeps what a next executor has to know.
+    /// Saves the watchdog's state for the next executor.
     fn remember(&mut self) {
         let left = self.feeding.plan.to_remember().map(|(wish, idle)| Left {
             wish,
@@ -163,7 +166,7 @@ fn word(order: Order) -> &'static str {
     }
 }
 
-/// How long the host has been up, in milliseconds: a clock that a next executor reads alike.
+/// The host's uptime in milliseconds. The next executor reads the same clock.
 fn uptime_ms() -> u64 {
     let now = clock_gettime(ClockId::Monotonic);
     now.tv_sec.unsigned_abs().saturating_mul(1000) + now.tv_nsec.unsigned_abs() / 1_000_000

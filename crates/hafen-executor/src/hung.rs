@@ -1,5 +1,5 @@
-//! A daemon that hangs does nothing for its host, and no other host can wake it. The executor ends it; whoever supervises it starts the
-//! next one, which finds all resources running.
+//! Kills a daemon that hangs. Such a daemon does nothing for its host, and no other host can wake it. After the kill, its
+//! supervisor starts a new daemon, which finds all resources still running.
 
 use std::time::{Duration, Instant};
 
@@ -7,10 +7,11 @@ use hafen_sys::{PidFd, Signal};
 use tokio::net::unix::UCred;
 use tracing::error;
 
-/// How often it is looked whether the daemon has said anything. A host that stood still, as a paused virtual machine, costs it one look.
+/// The daemon is killed after this many consecutive checks without a request from it. A pause of the whole host, as of a paused
+/// VM, counts as only one check.
 const LOOKS: u32 = 12;
 
-/// The process of the daemon that is connected, and for how long it has said nothing.
+/// Tracks the process of the connected daemon, and how long it has been silent.
 #[derive(Debug)]
 pub(crate) struct Pulse {
     process: PidFd,
@@ -20,24 +21,24 @@ pub(crate) struct Pulse {
 }
 
 impl Pulse {
-    /// Nothing where its process cannot be seen from here.
+    /// Returns `None` if the daemon's process is not visible from here.
     pub(crate) fn of(peer: &UCred, limit: Duration) -> Option<Self> {
         let pid = peer.pid().and_then(|pid| u32::try_from(pid).ok()).filter(|pid| *pid > 0)?;
         let (process, pause) = (PidFd::open(pid).ok()?, limit / LOOKS);
         Some(Self { process, pause, due: Instant::now() + pause, looks_left: LOOKS })
     }
 
-    /// The daemon has said something.
+    /// Records a request from the daemon as a sign of life.
     pub(crate) fn beats(&mut self) {
         self.looks_left = LOOKS;
     }
 
-    /// When to look next.
+    /// The time of the next check.
     pub(crate) fn due(&self) -> Instant {
         self.due
     }
 
-    /// Looks, where that is due. A daemon that was silent at every look is ended.
+    /// Runs a check if one is due, and kills a daemon that was silent at all checks.
     pub(crate) fn look(&mut self) {
         if Instant::now() < self.due {
             return;

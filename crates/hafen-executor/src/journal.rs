@@ -1,10 +1,11 @@
-//! The executor's memory on disk: a line of JSON per record, appended, and rewritten as a whole now and then.
+//! The executor's journal: one line of JSON for each record, appended, and compacted from time to time. Without it, a new
+//! executor would not know which agents still run, or which results the daemon lacks.
 //!
-//! The journal has to survive the executor, not the host: after a boot nothing that it tells of is left. So it is written
-//! without `fsync`, which would put the slowness of a disk in front of every start: what a process has written to a file is
-//! there for the next process, whatever becomes of the first one.
+//! The journal has to survive the executor, not the host: after a boot, nothing that it records is left. So it is written without
+//! `fsync`, which would add the disk's latency to every start. The next process can read what was written, however the writer
+//! ended.
 //!
-//! A reserve of disk space is kept, so that on a full disk the journal can be written for some more time.
+//! Disk space is reserved, so that the journal stays writable for a while on a full disk.
 
 use std::fs::{self, File};
 use std::io::{self, Read, Write};
@@ -21,41 +22,41 @@ use rustix::fs::{FallocateFlags, FlockOperation, fallocate, flock};
 
 use crate::state::{JOURNAL_FORMAT, JournalState, Record};
 
-/// Disk space that is kept free for the journal, in bytes.
+/// Disk space that is reserved for the journal.
 const RESERVE_BYTES: u64 = 256 * 1024;
-/// A journal shorter than this is not rewritten, in bytes.
+/// A journal shorter than this is not compacted.
 const COMPACTION_MINIMUM_BYTES: u64 = 128 * 1024;
-/// A journal is rewritten when it is this many times as long as after the last time.
+/// A journal is compacted when it has grown by this factor since the last time.
 const COMPACTION_FACTOR: u64 = 4;
-/// How often, 50 ms apart, the lock is tried: another executor may just be about to end.
+/// Attempts to take the lock, 50 ms apart. Another executor may be about to exit.
 const LOCK_ATTEMPTS: u32 = 100;
-/// Its records hold the parameters of operations, secrets among them.
+/// The journal's file mode. Records contain the parameters of operations, including secrets.
 const PRIVATE: u32 = 0o600;
 
-/// The journal, opened to append, and locked: there is one executor for it.
+/// The journal, open for appending. A lock keeps a second executor out.
 #[derive(Debug)]
 pub struct Journal {
     path: PathBuf,
     boot: String,
     file: Arc<File>,
     compact_at_bytes: u64,
-    /// Something could not be appended since it was last rewritten.
+    /// Whether an append has failed since the last compaction.
     is_incomplete: bool,
-    /// Held also by the children of this process until they have become their agents: so whoever gets the lock next
-    /// finds their announcements in the journal.
+    /// Child processes hold the lock too, until they execute their agents. So the next holder finds their "started" records in
+    /// the journal.
     _lock: File,
 }
 
-/// What a journal told when it was opened.
+/// The result of reading a journal.
 #[derive(Debug, Default)]
 pub struct Replay {
-    /// The fold of its records, if it tells of this life of the host.
+    /// The fold of the records. It is empty if the journal is from another boot.
     pub state: JournalState,
-    /// Records that could not be read. A torn last line is none: it was never acted upon.
+    /// The number of unreadable records. A torn last line does not count, since it was never acted upon.
     pub records_lost: u64,
 }
 
-/// Which life of the host this is. The kernel's boot id is not enough in a container: there the first process is part of it.
+/// Identifies this boot. The kernel's boot ID is not enough in a container, so the start time of PID 1 is part of it.
 fn this_boot() -> io::Result<String> {
     Ok(format!("{} {}", boot_id()?, process_status(1)?.start_time_ticks))
 }
@@ -81,7 +82,7 @@ fn suffixed(path: &Path, suffix: &str) -> PathBuf {
     name.into()
 }
 
-/// Reads a journal: whatever is in it, there is a result.
+/// Replays a journal. This never fails, whatever the bytes are.
 pub fn replay(bytes: &[u8], boot: &str) -> Replay {
     let mut replay = Replay::default();
     let mut dated = false;
@@ -98,7 +99,7 @@ pub fn replay(bytes: &[u8], boot: &str) -> Replay {
         }
     }
     if !dated {
-        // Nobody knows from which life of the host it is. Processes are told by their start time, the rest is not used.
+        // Without a header, the boot is unknown. Keep only the counters, and the processes, which their start times identify.
         let JournalState { runs, next_call_id, next_sequence, next_run, .. } = replay.state;
         replay.state =
             JournalState { runs, next_call_id, next_sequence, next_run, ..JournalState::default() };
@@ -107,7 +108,7 @@ pub fn replay(bytes: &[u8], boot: &str) -> Replay {
 }
 
 impl Journal {
-    /// Opens and reads the journal, waiting a moment for another executor to end. Makes its folder.
+    /// Opens and replays the journal, and creates its folder if needed. Waits a moment for another executor to exit.
     pub fn open(path: &Path) -> io::Result<(Self, Replay)> {
         if let Some(folder) = path.parent() {
             closed_folder(folder)?;
@@ -129,7 +130,7 @@ impl Journal {
         ))
     }
 
-    /// Appends a record. When it cannot be written whole, nothing of it stays.
+    /// Appends a record. A partial write is rolled back.
     pub fn append(&mut self, record: &Record) -> io::Result<()> {
         let mut line = serde_json::to_vec(record)?;
         line.push(b'\n');
@@ -139,13 +140,13 @@ impl Journal {
             self.is_incomplete = true;
             self.file.set_len(before)?;
         } else if self.is_incomplete {
-            // There may be room again: a rewritten journal has also what could not be appended.
+            // There may be space again. Compacting restores the records that could not be appended.
             self.compact_at_bytes = 0;
         }
         written
     }
 
-    /// Where the process of a run announces itself, and how.
+    /// Returns the file and the template with which a run's process writes its own "started" record.
     pub fn announcement(&self, run: u64, call_id: u64) -> io::Result<AnnounceTo> {
         let record = Announcement {
             prefix: format!("{{\"record\":\"started\",\"run\":{run},\"call_id\":{call_id},\"pid\":").into(),
@@ -155,19 +156,19 @@ impl Journal {
         Ok(AnnounceTo { file: Arc::new(OwnedFd::from(self.file.try_clone()?)), record })
     }
 
-    /// Cuts off what a process wrote that could not announce itself whole.
+    /// Removes the incomplete "started" record of a process that failed to write it.
     pub fn cut_torn_line(&mut self) -> io::Result<()> {
         let bytes = fs::read(&self.path)?;
         let whole = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1);
         self.file.set_len(whole as u64)
     }
 
-    /// Whether it has become so long that [`Journal::compact`] pays.
+    /// Whether the journal is due for [`Journal::compact`].
     pub fn wants_compaction(&self) -> bool {
         self.file.metadata().is_ok_and(|file| file.len() > self.compact_at_bytes)
     }
 
-    /// Rewrites the journal to the shortest one with this fold. When that fails, the old one stays and goes on.
+    /// Replaces the journal by the shortest one for `state`. If that fails, the old one stays in use.
     pub fn compact(&mut self, state: &JournalState) -> io::Result<()> {
         let new = suffixed(&self.path, ".new");
         let written = self.write_new(&new, state);
@@ -179,7 +180,7 @@ impl Journal {
                 self.file = Arc::new(file.try_clone()?);
             }
             Err(_) => {
-                // Tried again when it has grown as much once more.
+                // Retry when the journal has doubled in size.
                 let length = self.file.metadata()?.len();
                 self.compact_at_bytes = (length * 2).max(COMPACTION_MINIMUM_BYTES);
                 let _ = fs::remove_file(&new);
@@ -197,7 +198,7 @@ impl Journal {
             bytes.push(b'\n');
         }
         file.write_all(&bytes)?;
-        // Where a file system cannot do it, there is no reserve.
+        // A file system without `fallocate` gets no reserve.
         let _ = fallocate(&file, FallocateFlags::KEEP_SIZE, 0, bytes.len() as u64 + RESERVE_BYTES);
         fs::rename(new, &self.path)?;
         Ok(file)

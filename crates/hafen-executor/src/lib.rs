@@ -1,16 +1,16 @@
 //! Shell: the small process that runs agents and outlives the daemon.
 //!
-//! [`run`] is the process, [`client`] the daemon's way to it, [`wire`] what they say. [`engine`] decides what is run when, and is
-//! pure; [`state`] is what must not be lost, pure as well; [`journal`] keeps it.
+//! [`run`] is the process, [`client`] is the daemon's connection to it, and [`wire`] has their messages. The pure [`engine`]
+//! decides what runs when. Its [`state`] is kept in the [`journal`].
 //!
-//! What holds whatever is killed when:
+//! These invariants hold whichever process is killed, and whenever:
 //! - The operations of one resource run one after another.
-//! - No agent runs whose process is not in the journal: the process itself writes the record, before it becomes the agent. The
-//!   exception is a journal that cannot be written: then starts are refused, and stops, demotes, monitors and fencing are run
-//!   all the same ([`wire::Operation::may_run_unrecorded`]).
-//! - A new executor ends what a lost one left running before it listens. Only the agent's process group is ended: what it put
-//!   into a session of its own, such as a virtual machine, is not touched.
-//! - Nothing starts while the other hosts count on a watchdog that is not armed here ([`watchdog`]).
+//! - No agent runs whose process is not in the journal: the process writes the record itself, before it executes the agent. If
+//!   the journal cannot be written, starts are refused, but stops, demotes, monitors and fencing still run
+//!   ([`wire::Operation::may_run_unrecorded`]).
+//! - Before it listens, a new executor ends the agents that its predecessor left running. It ends only an agent's process group,
+//!   not what the agent put into a session of its own, such as a VM.
+//! - Nothing starts while the other hosts rely on a watchdog that is not armed here ([`watchdog`]).
 //! - A result is kept until the daemon has acknowledged it.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 

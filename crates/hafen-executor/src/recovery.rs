@@ -1,4 +1,5 @@
-//! Ending what a lost executor left running, before anything new begins.
+//! Ends the agents that a lost executor left running, before any new one starts. Otherwise an old agent could still act on a
+//! resource beside a new one, such as a start that completes after the stop.
 
 use std::io;
 use std::thread::sleep;
@@ -8,17 +9,17 @@ use hafen_sys::{Signal, group_members, kill_group};
 
 use crate::state::{JournalState, RunOfAgent};
 
-/// How long the processes may take to end after SIGTERM, before SIGKILL.
+/// The grace period between SIGTERM and SIGKILL.
 const TERMINATE_GRACE: Duration = Duration::from_secs(2);
-/// How long the kernel may take to end them after SIGKILL, before the executor goes on without.
+/// How long the executor waits for processes to end after SIGKILL, before it continues anyway.
 const KILL_WAIT: Duration = Duration::from_secs(10);
-/// Between two looks at them.
+/// The polling interval for those waits.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// Whether anything of this run's process group still runs.
+/// Whether any process of this run's process group still runs.
 ///
-/// The kernel gives no process an id that is still that of a group, so a group of this id whose leader is gone is the same one.
-/// A leader with another start time, or members older than it, are somebody else.
+/// The kernel does not reuse a process ID while a group has it, so a group with this ID whose leader is gone is the same group.
+/// It is a different group if its leader has another start time, or a member is older than the agent.
 fn is_left(run: &RunOfAgent) -> io::Result<bool> {
     let members = group_members(run.pid)?;
     let other = members.iter().any(|member| {
@@ -28,15 +29,15 @@ fn is_left(run: &RunOfAgent) -> io::Result<bool> {
     Ok(!other && members.iter().any(|member| member.state.is_running()))
 }
 
-/// Ends every process group that a lost executor's agents left, and waits for that. Blocks. Returns the groups that the kernel
-/// did not end in time. Processes that went into sessions or groups of their own live on: they are what was to be started.
-/// `meanwhile` is called again and again.
+/// Ends every process group that a lost executor's agents left, and blocks until they are gone. Returns the groups that did not
+/// end in time. Processes in sessions or groups of their own survive: they are the resources that the agents started. `meanwhile`
+/// is called repeatedly during the wait.
 pub fn end_left_processes(state: &JournalState, mut meanwhile: impl FnMut()) -> io::Result<Vec<u32>> {
     let mut left: Vec<RunOfAgent> = state.runs.values().copied().collect();
     for (signal, patience) in [(Signal::TERM, TERMINATE_GRACE), (Signal::KILL, KILL_WAIT)] {
         left = still_left(left)?;
         for run in &left {
-            // It may have ended just now.
+            // The group may have just ended.
             let _ = kill_group(run.pid, signal);
         }
         let deadline = Instant::now() + patience;

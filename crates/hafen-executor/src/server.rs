@@ -1,4 +1,6 @@
-//! The executor's process: the loop that carries out what the engine decides.
+//! The executor's process: the loop that carries out the engine's decisions. Agents keep running and results are kept while no
+//! daemon is connected, so a restart of the daemon disturbs no resource. At startup, the executor first takes over the watchdog,
+//! then ends its predecessor's agents, and only then accepts a daemon.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -29,32 +31,19 @@ use crate::state::RunOfAgent;
 use crate::surroundings::{adopted_children, is_allowed, is_shutting_down, listen};
 use crate::wire::{End, Event, FenceOperation, Operation, OperationKey, PROTOCOL_VERSION, Request};
 
-/// Why an executor cannot go on.
+/// A fatal error of the executor.
 #[derive(Debug, thiserror::Error)]
 pub enum ExecutorError {
-    /// The journal.
     #[error("the executor's journal {}: {source}", .path.display())]
-    Journal {
-        /// Its file.
-        path: PathBuf,
-        /// The system's words.
-        source: io::Error,
-    },
-    /// The socket.
+    Journal { path: PathBuf, source: io::Error },
     #[error("the executor's socket {}: {source}", .path.display())]
-    Socket {
-        /// Its file.
-        path: PathBuf,
-        /// The system's words.
-        source: io::Error,
-    },
-    /// The system.
+    Socket { path: PathBuf, source: io::Error },
     #[error("the executor cannot be set up: {0}")]
     System(#[from] io::Error),
 }
 
-/// Runs an executor in this process until it is told to end. Blocks; to be called outside of any tokio runtime. It takes the exit
-/// status of every child of this process.
+/// Runs an executor in this process until it is asked to exit. It blocks, and must be called outside of any tokio runtime. It
+/// reaps every child of this process.
 pub fn run(config: ExecutorConfig) -> Result<(), ExecutorError> {
     become_subreaper()?;
     let journal_error = |source| ExecutorError::Journal { path: config.journal.clone(), source };
@@ -63,7 +52,7 @@ pub fn run(config: ExecutorConfig) -> Result<(), ExecutorError> {
         warn!(records = replay.records_lost, "records of the journal could not be read");
     }
     let clock = Clock(Instant::now());
-    // First of all: it may be about to reset the host.
+    // This comes first, because the watchdog may be about to reset the host.
     let mut guard = Guard::start(&config, &boot_id()?)?;
     let meanwhile = || drop(guard.tend());
     for group in end_left_processes(&replay.state, meanwhile)? {
@@ -129,7 +118,7 @@ impl Clock {
     }
 }
 
-/// An agent has ended.
+/// The end of an agent's run, a quick check or a metadata request.
 #[derive(Debug)]
 enum Ended {
     Run { run: u64, pid: Option<u32>, end: End },
@@ -148,20 +137,20 @@ struct Shell {
     welcome: Event,
     ended: mpsc::UnboundedSender<Ended>,
     daemon: Option<DaemonConnection>,
-    /// Processes that somebody here waits for; other children are orphans that were adopted.
+    /// Children that a task here waits for. All other children are adopted orphans.
     own: BTreeSet<u32>,
     metadata_runs: usize,
     /// Whether the daemon knows [`Event::Starts`].
     hears_of_starts: bool,
 }
 
-/// Requests that wait to be handled, at most.
+/// Limit of requests that wait to be handled.
 const QUEUED_REQUESTS_LIMIT: usize = 64;
-/// Connections at the same time, at most.
+/// Limit of concurrent connections.
 const CONNECTIONS_LIMIT: usize = 16;
-/// Agents that are asked for their metadata at the same time, at most.
+/// Limit of concurrent metadata requests.
 const METADATA_RUNS_LIMIT: usize = 16;
-/// How long the last events may take to be sent at the end.
+/// Time for sending the last events before the executor exits.
 const FLUSH_TIMEOUT: Duration = Duration::from_millis(200);
 
 impl Shell {
@@ -239,15 +228,15 @@ impl Shell {
         }
     }
 
-    /// An executor that was told to end stays as long as a watchdog that cannot be stopped needs it: until the host shuts down, or a
-    /// daemon comes, which starts the next executor.
+    /// Whether the executor must delay its exit to feed a watchdog that cannot be stopped. It stays until the host shuts down, or
+    /// until a daemon connects, which starts the next executor.
     fn has_to_stay(&self) -> bool {
         self.guard.is_idle() && self.daemon.is_none() && !is_shutting_down()
     }
 
     fn reported(&mut self, allow: bool, timeout_ms: Option<u64>, limit_ms: Option<u64>) {
         self.guard.reported(allow, timeout_ms, limit_ms);
-        // What follows may be a start.
+        // Update the watchdog at once, because the next request may be a start.
         self.tend_watchdog();
         if limit_ms.is_some() && !self.hears_of_starts {
             self.hears_of_starts = true;
@@ -255,7 +244,7 @@ impl Shell {
         }
     }
 
-    /// Handles what came from a connection. The connection that is to be ended, if any.
+    /// Handles an event of a connection. Returns the id of a connection to close, if any.
     fn incoming(&mut self, incoming: Incoming) -> Option<u64> {
         match incoming {
             Incoming::Daemon(id, write, peer) => {
@@ -289,7 +278,8 @@ impl Shell {
         }
     }
 
-    /// From its first report on a daemon reports every few seconds.
+    /// Records a sign of life. Hang detection begins with the daemon's first report, since it reports every few seconds from then
+    /// on.
     fn daemon_speaks(&mut self, reports: bool) {
         let Some((daemon, limit)) = self.daemon.as_mut().zip(self.hung_daemon_limit) else { return };
         match &mut daemon.pulse {
@@ -308,7 +298,7 @@ impl Shell {
         }
     }
 
-    /// Carries out what the engine wants. Whether the executor is to end.
+    /// Carries out the engine's outputs. Returns whether the executor is to exit.
     fn carry_out(&mut self) -> bool {
         while let Some(output) = self.engine.poll_output() {
             match output {
@@ -455,11 +445,11 @@ impl Shell {
                 }
             }
         }
-        // An orphan may have ended while its parent was still waited for.
+        // An orphan may have ended while its parent was still being waited for.
         self.reap_orphans();
     }
 
-    /// Takes the exit status of adopted processes.
+    /// Reaps the adopted processes that have ended.
     fn reap_orphans(&self) {
         for pid in adopted_children().into_iter().filter(|pid| !self.own.contains(pid)) {
             let _ = reap_child(pid);

@@ -1,4 +1,5 @@
-//! What the executor finds around it: its socket, who connects, its children, the host's end.
+//! The executor's helpers for the operating system: its socket, peer credentials, child processes, and detecting a shutdown of
+//! the host.
 
 use std::fs;
 use std::io;
@@ -7,7 +8,7 @@ use std::path::Path;
 
 use tokio::net::{UnixListener, UnixStream};
 
-/// Listens; a file of that name that nobody listens on is replaced.
+/// Binds the socket, and replaces a stale socket file.
 pub(crate) async fn listen(socket: &Path) -> io::Result<UnixListener> {
     if UnixStream::connect(socket).await.is_ok() {
         return Err(io::Error::new(io::ErrorKind::AddrInUse, "another executor listens there"));
@@ -24,7 +25,7 @@ pub(crate) async fn listen(socket: &Path) -> io::Result<UnixListener> {
     Ok(listener)
 }
 
-/// The children of this process, whichever of its threads got them.
+/// Returns the children of all threads of this process.
 pub(crate) fn adopted_children() -> Vec<u32> {
     let threads = fs::read_dir("/proc/self/task").into_iter().flatten().flatten();
     let children = threads.filter_map(|thread| fs::read_to_string(thread.path().join("children")).ok());
@@ -33,12 +34,13 @@ pub(crate) fn adopted_children() -> Vec<u32> {
     children.flat_map(pids).collect()
 }
 
-/// Whether the host is about to go off: systemd has become the program that ends everything. It waits for who does not end.
+/// Whether the host is shutting down: PID 1 has become systemd-shutdown, which waits for the remaining processes to end.
 pub(crate) fn is_shutting_down() -> bool {
     fs::read_to_string("/proc/1/comm").is_ok_and(|name| name.starts_with("systemd-shutdow"))
 }
 
-/// The socket's mode keeps others out already; this also holds where the file was made reachable.
+/// Whether the peer is root or this process's user. The socket's mode ensures that already, but this check also holds if the file
+/// was made accessible.
 pub(crate) fn is_allowed(stream: &UnixStream) -> bool {
     let own = rustix::process::geteuid().as_raw();
     stream.peer_cred().is_ok_and(|peer| peer.uid() == 0 || peer.uid() == own)

@@ -1,7 +1,9 @@
-//! The watchdog: armed before anything starts, fed while the daemon allows it, and left armed by an executor that dies.
+//! The watchdog: armed before anything starts, fed while the daemon allows it, and left armed by an executor that dies. With
+//! watchdog fencing, the other hosts take over this host's resources after a timeout, which is safe only if the host was reset by
+//! then.
 //!
-//! A thread of its own speaks to the device, because a device, or the socket that stands for one, may hang. [`Feeding`] decides, and
-//! is pure; [`Keeper`] is the thread's handle; [`Watchdog`] is what it speaks to.
+//! A separate thread drives the device, because a device, or the socket that replaces it, may hang. The pure [`Feeding`] decides,
+//! [`Keeper`] is the thread's handle, and [`Watchdog`] is the device's interface.
 
 use std::io;
 use std::path::PathBuf;
@@ -17,40 +19,41 @@ pub use hafen_engine::watchdog::{Done, Feeding, IDLE_TIMEOUT_MS, Order, Refusal,
 pub(crate) use keeper::Keeper;
 pub(crate) use memory::{Left, Memory};
 
-/// Which watchdog a host has.
+/// The watchdog that a host uses.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum WatchdogConfig {
     /// The kernel's device.
     Device(PathBuf),
-    /// A socket of a power switch, with the host's name there (in labs).
+    /// The socket of a lab's power switch, and the host's name there.
     Socket(PathBuf, String),
 }
 
-/// What became of stopping a watchdog.
+/// The result of disarming a watchdog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Disarmed {
-    /// The host may live on without feeding it.
+    /// The watchdog has stopped, and needs no more feeding.
     Stopped,
-    /// It cannot be stopped before the host is off. Its timeout in milliseconds, if it is known.
+    /// The watchdog cannot be stopped until the host is off. It runs with this timeout in milliseconds, if known.
     GoesOn(Option<u64>),
 }
 
-/// Something that resets the host when it is not fed.
+/// A device that resets the host when it is not fed.
 pub trait Watchdog: Send {
-    /// Starts it, or sets another timeout. Gives the timeout in force in milliseconds, if it is known: it may be longer than wanted.
+    /// Starts the watchdog, or changes its timeout. Returns the effective timeout in milliseconds, if known. It may be longer
+    /// than requested.
     ///
     /// # Errors
-    /// Where it does not run. Whatever runs has to be fed.
+    /// The watchdog does not run. An unsuitable timeout is no error, because a running watchdog has to be fed.
     fn arm(&mut self, wish: Wish) -> io::Result<Option<u64>>;
-    /// Its time begins anew.
+    /// Restarts the watchdog's timer.
     fn feed(&mut self) -> io::Result<()>;
-    /// Stops it, where that is possible.
+    /// Stops the watchdog, if that is possible.
     fn disarm(&mut self) -> io::Result<Disarmed>;
 }
 
 impl WatchdogConfig {
-    /// The watchdog itself; nothing is opened yet.
+    /// Creates the watchdog's handle, without opening anything.
     pub fn watchdog(&self) -> Box<dyn Watchdog> {
         match self {
             Self::Device(path) => Box::new(device::Device::at(path.clone())),

@@ -1,4 +1,7 @@
-//! The boundary of a node: everything that goes in and everything that comes out.
+//! The inputs and outputs of a node.
+//!
+//! The node does no I/O, so that the same code runs in the daemon and in the simulation. Its shell passes in every event as an
+//! [`Input`] and carries out every [`Output`].
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,96 +18,89 @@ use crate::node::Checkpoint;
 pub use crate::node::copies::{CopyCommand, CopyResult};
 use crate::replica::Configuration;
 
-/// Who this member is.
+/// Identity of this member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Identity {
-    /// The host's number.
+    /// The host's node ID.
     pub host: HostId,
     /// The host's name (`uname -n`).
     pub uname: String,
-    /// This run of the daemon; higher than every earlier one's on this host.
+    /// Number of this run of the daemon. It is higher than that of every earlier run on this host.
     pub incarnation: Incarnation,
-    /// This boot of the host.
+    /// ID of the host's current boot.
     pub boot_id: String,
 }
 
-/// What does not come from the CIB.
+/// Settings that do not come from the CIB.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
-    /// The cluster's name.
     pub cluster: String,
-    /// The configured hosts (Corosync's node list): number and name. Majorities are counted over these.
+    /// The configured hosts (Corosync's node list), by node ID and name. Majorities are counted over these.
     pub hosts: BTreeMap<HostId, String>,
-    /// How long a host may be without its daemon before its resources count as unaccounted for, in milliseconds.
+    /// Time for which a host may be without its daemon before it counts as unclean, in milliseconds.
     pub daemon_restart_timeout_ms: u64,
-    /// How long a cluster that starts waits for its configured hosts before it plans without them, in milliseconds
+    /// Time for which a starting cluster waits for its configured hosts before it plans without them, in milliseconds
     /// (Pacemaker's `dc-deadtime`).
     pub startup_wait_ms: u64,
-    /// The configuration to begin with where nothing is stored yet, as the XML of a CIB.
+    /// The CIB to begin with if the store is empty, as XML.
     pub initial_cib: String,
-    /// A unique name for this run's transitions (the UUID in transition keys).
+    /// The UUID in the transition keys of this run of the daemon.
     pub transition_uuid: String,
 }
 
-/// What the store's directory held when the daemon started: file names and contents.
+/// Names and contents of the files in the store's directory when the daemon started.
 pub type StoredFiles = BTreeMap<String, Vec<u8>>;
 
-/// Everything that goes into a node.
+/// An event that the shell passes to the node.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Input {
-    /// From the engine of the bus.
+    /// A delivery from the bus.
     Bus(Delivery),
-    /// A storage effect with `token` ended. Effects end in the order in which they were put out; after a failure the
-    /// shell answers all effects that it already holds with `StorageError::Cancelled` and does not carry them out.
-    Storage {
-        /// The effect's token.
-        token: u64,
-        /// How it ended.
-        result: Result<(), StorageError>,
-    },
-    /// The executor is connected: what it holds. Until then nothing is run, and the node does not join.
+    /// The storage effect with `token` has ended. Effects end in the order in which the node emitted them. After a failure, the
+    /// shell skips all effects that it has queued and answers them with `StorageError::Cancelled`.
+    Storage { token: u64, result: Result<(), StorageError> },
+    /// The executor has connected and reports its state. Until then the node runs no operation and does not join.
     ExecutorConnected {
-        /// Operations that it has accepted (by transition key) and that have not ended, recurring ones included.
+        /// Operations that the executor has accepted (by transition key) and that have not ended, including recurring ones.
         accepted: Vec<Execute>,
         /// Results that no daemon has acknowledged yet.
         results: Vec<OperationResult>,
-        /// True when the executor is a new one that had to end the operations of one that died.
+        /// Whether this is a new executor that had to end the operations of one that died.
         recovered: bool,
     },
     /// The connection to the executor broke; the shell starts a new one and connects again.
     ExecutorLost,
     /// An operation ended.
     OperationEnded(Box<OperationResult>),
-    /// A fencing that this member does has ended.
+    /// A fencing that this member runs has ended.
     FenceEnded(Box<FenceResult>),
-    /// A fence device told what only it knows. Until then it counts as able to fence any host that its configuration
-    /// does not rule out.
+    /// A fence device has reported its capabilities. Until then it counts as able to fence any host that its configuration does
+    /// not rule out.
     FenceDeviceLearned {
-        /// The device's id.
+        /// The device's ID.
         device: String,
-        /// What it told.
         knowledge: DeviceKnowledge,
     },
-    /// Devices were looked at: warnings for every status, in place of those of the last look.
+    /// The fence devices were checked. The failures replace those of the last check as warnings in the status.
     FenceDevicesChecked {
-        /// A sentence for each device that did not answer as it must.
+        /// One sentence for each device that failed its check.
         failures: Vec<String>,
     },
-    /// The executor says whether resources may be started on this host.
+    /// The executor reports whether resources may start on this host.
     Starts {
-        /// Why not; nothing: they may.
+        /// The reason why starts are refused, or `None` if they are allowed.
         refused: Option<String>,
     },
-    /// The shell has asked hosts that are not in the ring whether this one is still of their cluster.
+    /// Whether this host was removed from the cluster. The shell finds out by asking hosts that are not in the ring.
     Removed(bool),
-    /// The shell has looked how busy the host is; now and then.
+    /// A periodic sample of the host's load.
     Load {
-        /// The load of a minute (`/proc/loadavg`), in hundredths.
+        /// The one-minute load average (`/proc/loadavg`), in hundredths.
         load_hundredths: u64,
-        /// How many cores share it.
+        /// Number of CPU cores.
         cores: u32,
     },
-    /// What this host was measured to use; the others are told.
+    /// This host's measured usage, which the node sends to the other members.
     Usage(Box<HostUsage>),
     /// A result of the search for copies that the cluster did not start.
     Copies(CopyResult),
@@ -112,184 +108,144 @@ pub enum Input {
     Client {
         /// The shell's number for the request; `Output::Reply` carries it.
         request: u64,
-        /// What is asked.
         body: Request,
     },
     /// A request of a user whom access control lists may restrict.
     ClientAs {
         /// The shell's number for the request.
         request: u64,
-        /// Who asks.
         user: User,
-        /// What is asked.
         body: Request,
     },
-    /// The client of that request is gone.
+    /// The client that sent a request has disconnected.
     ClientGone {
-        /// The shell's number.
+        /// The shell's number for the request.
         request: u64,
     },
 }
 
-/// Why a storage effect failed.
+/// The error of a failed storage effect.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StorageError {
     /// No space left (`ENOSPC`, `EDQUOT`).
     Full,
-    /// Anything else, as the system said it.
+    /// Any other error, with the system's message.
     Failed(String),
-    /// Not tried, because an effect before it failed.
+    /// Skipped, because an earlier effect failed.
     Cancelled,
 }
 
-/// What to do in the store's directory.
+/// A file operation in the store's directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StorageEffect {
     /// Creates or truncates a file and writes all of it.
-    Write {
-        /// Its name.
-        file: String,
-        /// Its contents.
-        bytes: Vec<u8>,
-    },
+    Write { file: String, bytes: Vec<u8> },
     /// Appends to a file.
-    Append {
-        /// Its name.
-        file: String,
-        /// What is added.
-        bytes: Vec<u8>,
-    },
-    /// Cuts a file to a length (a torn tail, or what a failed append left).
+    Append { file: String, bytes: Vec<u8> },
+    /// Truncates a file, to remove a torn tail or the remains of a failed append.
     Truncate {
-        /// Its name.
         file: String,
-        /// Bytes that stay.
+        /// The new length in bytes.
         length: u64,
     },
     /// `fdatasync` of a file.
-    Sync {
-        /// Its name.
-        file: String,
-    },
+    Sync { file: String },
     /// Renames a file over another.
-    Rename {
-        /// The old name.
-        from: String,
-        /// The new name.
-        to: String,
-    },
-    /// Deletes a file; that it is not there is no error.
-    Remove {
-        /// Its name.
-        file: String,
-    },
-    /// `fsync` of the directory itself: creations, renames and deletions before it last.
+    Rename { from: String, to: String },
+    /// Deletes a file. A missing file is not an error.
+    Remove { file: String },
+    /// `fsync` of the directory, which makes earlier creations, renames and deletions durable.
     SyncDirectory,
 }
 
-/// A program of the administrator is to be told of something (`<alert>`).
+/// A call of an alert agent (`<alert>`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AlertCall {
-    /// The alert's id.
+    /// The alert's ID.
     pub alert: String,
-    /// The program.
+    /// Path of the agent.
     pub path: String,
-    /// Its environment, but for the time and the sequence number, which the shell adds.
+    /// The agent's environment. The shell adds the time and the sequence number.
     pub environment: BTreeMap<String, String>,
-    /// The form of `CRM_alert_timestamp` (`date`), if one is configured.
+    /// Format of `CRM_alert_timestamp` (as for `date`), if one is configured.
     pub timestamp_format: Option<String>,
-    /// How long it may take, in milliseconds.
+    /// The agent's timeout in milliseconds.
     pub timeout_ms: u64,
-    /// When it happened, in milliseconds since the Unix epoch.
+    /// Time of the event, in milliseconds since the Unix epoch.
     pub wall_ms: u64,
 }
 
 /// A change of the configuration.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ConfigurationChanged {
-    /// The state before.
     pub before: Arc<Configuration>,
-    /// The state that it led to.
     pub after: Arc<Configuration>,
-    /// Who made it, and with what.
+    /// The user and the tool that made the change.
     pub origin: String,
-    /// When, in milliseconds since the Unix epoch.
+    /// Time of the change, in milliseconds since the Unix epoch.
     pub wall_ms: u64,
 }
 
-/// Everything that comes out of a node.
+/// An effect that the shell must carry out for the node.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Output {
-    /// To the engine of the bus.
+    /// Send this to the bus.
     Bus(Transmission),
-    /// To the disk; every effect is answered by `Input::Storage`.
+    /// Carry out a file operation. The shell answers each one with `Input::Storage`.
     Storage {
-        /// Names the effect.
+        /// Identifies the effect in the answer.
         token: u64,
-        /// What to do.
         effect: StorageEffect,
     },
-    /// Keep this until the host boots again (`/run`): what a next run of the daemon must know of this one. Replaces
-    /// what was kept before, atomically; durable against the daemon's death, not against the host's.
+    /// Store the checkpoint for the daemon's next run, in `/run`. It replaces the previous one atomically. It must survive a
+    /// crash of the daemon, but not a reboot of the host.
     Remember(Box<Checkpoint>),
-    /// Run an operation on this host. A recurring one goes on until cancelled.
+    /// Run an operation on this host. A recurring one repeats until it is cancelled.
     Run(Box<Admitted<Execute>>),
-    /// End a recurring operation.
-    Cancel {
-        /// The resource.
-        resource: String,
-        /// Its task.
-        task: String,
-        /// Its interval.
-        interval_ms: u64,
-    },
-    /// Results up to this sequence are recorded; the executor may forget them.
+    /// Cancel a recurring operation.
+    Cancel { resource: String, task: String, interval_ms: u64 },
+    /// The results up to this sequence number are recorded, so the executor may drop them.
     AcknowledgeResults {
         /// `OperationResult::sequence`.
         through: u64,
     },
-    /// Run fence agents; answered by `Input::FenceEnded`.
+    /// Run fence agents. The shell answers with `Input::FenceEnded`.
     Fence(Box<FenceStart>),
     /// Search for copies that the cluster did not start, or pause one.
     Copies(CopyCommand),
-    /// Answer a client.
+    /// Reply to a client.
     Reply {
         /// The shell's number for the request.
         request: u64,
-        /// The answer.
         reply: Box<Reply>,
     },
-    /// Run an alert's program. Nobody waits for its end.
+    /// Run an alert agent. The node does not wait for it to end.
     Alert(Box<AlertCall>),
-    /// An entry for the event log. Its number and those of its causes are this node's count; the log has its own.
+    /// An entry for the event log. The node numbers the event and its causes with its own counter; the log has separate numbers.
     Event(Box<Event>),
-    /// Keep on record how the configuration changed.
+    /// Record a change of the configuration.
     ConfigurationChanged(Box<ConfigurationChanged>),
     /// Save a transition's input (`pe-input-N`).
     SaveInput {
-        /// N.
+        /// The N in the file name.
         number: u64,
         /// The CIB that the scheduler was given.
         cib: Box<Cib>,
         /// The histories to restore in it before it is saved.
         absences: crate::status_xml::Absences,
-        /// Seconds since the Unix epoch, as the scheduler was told.
+        /// The time that the scheduler was given, in seconds since the Unix epoch.
         now: u64,
     },
     /// Report to the executor whether its watchdog may be fed.
     Watchdog {
-        /// Quorate, or policy permits, or nothing runs here.
+        /// Whether the host has quorum, runs nothing, or may go on under its `no-quorum-policy`. False while it fences itself.
         feed: bool,
-        /// How long the watchdog waits after it was last fed, in milliseconds; 0: none is wanted. A host whose watchdog
-        /// cannot be armed must start nothing while this is not 0, because the others count on it.
+        /// The watchdog's timeout in milliseconds, or 0 if no watchdog is needed. While it is not 0, a host that cannot arm its
+        /// watchdog must start nothing, because the other hosts rely on it.
         timeout_ms: u64,
-        /// The longest timeout of the device, in milliseconds, with which it resets this host before the others take it for
-        /// reset.
+        /// The longest device timeout that still resets this host before the others treat it as reset, in milliseconds.
         limit_ms: u64,
     },
-    /// The daemon has left the cluster in good order and may end.
-    Exit {
-        /// Why.
-        reason: String,
-    },
+    /// The daemon has left the cluster cleanly and may exit.
+    Exit { reason: String },
 }

@@ -23,7 +23,7 @@ fn evidence(task: &str, interval_ms: u64, rc: i32, op_status: i32) -> Option<Evi
         return match Found::of_status(status?)? {
             Found::Running => Some(Evidence::Present),
             Found::Held => (!step.is_on_target()).then_some(Evidence::Present),
-            // An inspection also reports a copy as absent that is still arriving.
+            // An inspection also reports `Absent` for a copy that is still arriving.
             Found::Absent | Found::Left => (step != Step::Inspect).then_some(Evidence::Stopped),
         };
     }
@@ -45,7 +45,8 @@ fn evidence(task: &str, interval_ms: u64, rc: i32, op_status: i32) -> Option<Evi
     }
 }
 
-/// The migration that may have delivered a copy after this probe or stop ran. It must stay on record, so that the next plan looks again.
+/// Returns the migration that may have delivered a copy after this probe or stop ran. It must stay on record, so that the next
+/// plan probes again.
 pub(crate) fn later_arrival(status: &HostStatus, result: &OperationResult) -> Option<Execute> {
     let order = &result.order;
     let is_look = order.task == "monitor"

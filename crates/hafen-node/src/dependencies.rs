@@ -1,6 +1,6 @@
-//! Which resources depend on which, by order and colocation constraints.
+//! Dependencies between resources, derived from order and colocation constraints.
 //!
-//! The answers are about **units**: outermost resources. A group, clone or bundle is one unit with all that it contains.
+//! The results are **units**: outermost resources. A group, clone or bundle is one unit with all that it contains.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use hafen_cib::views::{Constraint, ResourceKind, ResourceSet};
 
 use crate::properties::Properties;
 
-/// Each of `dependents` is ordered after each of `primaries`, or is placed by it.
+/// A constraint by which each of `dependents` is ordered after, or colocated with, each of `primaries`.
 #[derive(Debug)]
 struct Link<'a> {
     primaries: Vec<&'a str>,
@@ -36,7 +36,7 @@ impl<'a> Dependencies<'a> {
                 }
                 Constraint::Colocation(colocation) => {
                     all.link(colocation.with_resource(), colocation.resource(), false);
-                    // A colocation set is placed by the set after it.
+                    // In a colocation, each set depends on the set after it.
                     let mut sets: Vec<_> = colocation.sets().collect();
                     sets.reverse();
                     all.link_sets(&sets, false);
@@ -66,7 +66,7 @@ impl<'a> Dependencies<'a> {
         self.links.push(Link { primaries, dependents, is_order });
     }
 
-    /// The units that a constraint means by an ID: that of a resource, a tag or a template.
+    /// Returns the units that an ID in a constraint refers to. The ID is that of a resource, a tag or a template.
     fn units_named(&self, id: &'a str) -> Vec<&'a str> {
         let users_of = |template: &'a str| {
             let primitives = self.cib.primitives();
@@ -83,7 +83,7 @@ impl<'a> Dependencies<'a> {
         }
     }
 
-    /// The unit of a resource, an instance, or a part of a bundle. The connection to a guest node belongs to its VM.
+    /// Returns the unit of a resource, an instance, or a part of a bundle. The connection to a guest node belongs to its VM.
     pub(crate) fn unit<'n>(&self, name: &'n str) -> &'n str
     where
         'a: 'n,

@@ -1,4 +1,4 @@
-//! Digests of our own records, by MD5 as the CIB's.
+//! Digests of Hafen's own records. They use MD5, like the CIB's digests.
 
 use md5::{Digest, Md5};
 

@@ -1,8 +1,9 @@
-//! Driving a plan: which of its actions may begin now, which have ended, and what keeps the others waiting.
+//! Executes a plan (a transition), and tracks which actions are ready, in flight or complete.
 //!
-//! The driver makes no decisions. It fires an action when all of its inputs are complete and a place is free, and it
-//! aborts the plan when something ends in another way than the plan expects: then nothing new begins but notifications of
-//! what has happened and the end of live migrations, and the plan is finished when what is in flight has ended.
+//! The plan's order is what makes it safe: a start must not overtake the stop or fencing that it depends on. So the driver makes
+//! no decisions, and dispatches an action only when all its inputs are complete and a slot is free. An unexpected result aborts
+//! the plan, whose assumptions then do not hold. After an abort, only notifications and the remaining steps of live migrations
+//! begin, and the plan is finished when no action is in flight.
 
 mod check;
 mod command;
@@ -25,52 +26,52 @@ pub use limits::{Loads, Others};
 pub use pacing::Pacing;
 pub use waiting::{Waiting, WaitingFor};
 
-/// So many operations of agents run at a time on a host that has not told its cores; more wait for their turn.
+/// Limit of concurrent operations on a host that has not reported its CPU count.
 pub const OPERATIONS_PER_HOST_MAXIMUM: usize = 16;
 
-/// The priority of what an abort does not keep from beginning.
+/// Priority of notifications and pseudo-actions that begin even after an abort.
 const PRIORITY_INFINITE: i32 = 1_000_000;
 
-/// What the driver has to know beside the plan.
+/// The driver's inputs besides the plan.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct DriverSettings {
     /// The transition's number.
     pub transition: u64,
-    /// The name of the controller that drives it (the UUID in transition keys).
+    /// The coordinator's UUID in transition keys.
     pub uuid: String,
-    /// The cluster property `cluster-delay`: what an answer may take beyond the operation's own time-out.
+    /// The cluster property `cluster-delay`: the time that a result may take beyond the operation's own timeout.
     pub cluster_delay_ms: u64,
-    /// The cluster property `batch-limit`; 0: one only while a host is very busy; negative: none.
+    /// The cluster property `batch-limit`. With 0, a limit applies only while a host's load is high. Negative means no limit.
     pub batch_limit: i64,
-    /// The cluster property `node-action-limit`; 0: two for each core of a host.
+    /// The cluster property `node-action-limit`. 0 means two operations for each core of a host.
     pub node_action_limit: i64,
-    /// The cluster property `migration-limit`; negative: no limit.
+    /// The cluster property `migration-limit`. Negative means that it sets no limit.
     pub migration_limit: i64,
-    /// The order and pace of virtual machines.
+    /// Order and rate of VM starts, stops and migrations.
     pub pacing: Pacing,
 }
 
-/// How an action ended.
+/// The outcome of an action.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// As planned.
+    /// The action ended as planned.
     Done,
-    /// Otherwise, in a sentence.
+    /// The action failed, with the reason.
     Failed(String),
 }
 
-/// What the driver made of a completion.
+/// The result of matching a completion against the plan.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Matched {
     /// No action in flight has that transition key.
     Unknown,
     /// The action ended as planned.
     AsPlanned,
-    /// It did not; the plan is aborted with that cause, unless it allowed for the failure (`can_fail`).
+    /// The action failed. The plan is aborted with this cause, unless it allows the failure (`can_fail`).
     Failed(String),
 }
 
-/// Where an action stands.
+/// The state of an action.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Step {
     Waiting { inputs_left: usize },
@@ -80,39 +81,39 @@ enum Step {
     Failed(String),
 }
 
-/// How far a plan has come.
+/// The progress of a plan.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Summary {
-    /// Actions that ended as planned, pseudo actions included.
+    /// Actions that are complete, including pseudo-actions.
     pub done: usize,
-    /// Actions that ended otherwise.
+    /// Actions that failed.
     pub failed: usize,
     /// Actions that have begun and not ended.
     pub in_flight: usize,
     /// Actions that have not begun.
     pub not_begun: usize,
-    /// Why the plan was aborted, if it was.
+    /// The cause of the abort, if the plan was aborted.
     pub aborted: Option<String>,
 }
 
-/// Drives one plan.
+/// Executes one plan.
 #[derive(Debug, Clone)]
 pub struct Driver {
     plan: Plan,
     settings: DriverSettings,
     steps: BTreeMap<u32, Step>,
-    /// Which actions have an action as an input.
+    /// For each action, the actions that have it as an input.
     dependents: BTreeMap<u32, Vec<u32>>,
     ready: ready::Ready,
     /// Actions in flight by transition key.
     keys: BTreeMap<String, u32>,
-    /// What is in flight on each host.
+    /// The number of operations in flight on each host.
     load: BTreeMap<HostId, Load>,
     /// The operations of earlier plans.
     others: Others,
     /// The number of migrations in flight to each host, by its name.
     arrivals: BTreeMap<String, usize>,
-    /// How busy the hosts are.
+    /// The load that each host has reported.
     loads: Loads,
     ranks: BTreeMap<u32, i32>,
     traffic: pacing::Traffic,
@@ -120,10 +121,11 @@ pub struct Driver {
 }
 
 impl Driver {
-    /// Takes a plan.
+    /// Creates a driver for a plan.
     ///
     /// # Errors
-    /// When the plan cannot be carried out whatever happens (an input that is not there, a circle), in a sentence.
+    ///
+    /// The plan can never be completed, for example because of a missing input or a cycle.
     pub fn start(plan: Plan, settings: DriverSettings) -> Result<Driver, String> {
         check::check(&plan)?;
         let mut driver = Driver {
@@ -157,7 +159,7 @@ impl Driver {
         Ok(driver)
     }
 
-    /// How busy the hosts are: what limits how much begins on them.
+    /// Sets the hosts' reported loads, which limit the operations that begin on them.
     pub fn set_loads(&mut self, loads: &Loads) {
         if self.loads != *loads {
             self.loads.clone_from(loads);
@@ -169,7 +171,8 @@ impl Driver {
         self.others = others;
     }
 
-    /// Another plan takes over. This one waits only for agents that run once, and begins only what [`Driver::goes_on`].
+    /// Aborts this plan because another takes over. It then waits only for one-time agent operations, and begins only the actions
+    /// that [`Driver::goes_on`] allows.
     pub fn retire(&mut self, cause: &str) {
         self.abort(cause);
         let others = self.keys.iter().filter(|(_, id)| !self.plan.action(**id).is_some_and(runs_once));
@@ -181,7 +184,7 @@ impl Driver {
         }
     }
 
-    /// The operations of agents that are in flight or about to begin, with their transition keys and hosts.
+    /// Returns the one-time agent operations that are in flight or about to begin, with their transition keys and hosts.
     pub fn open_operations(&self) -> impl Iterator<Item = (String, HostId, &Action)> {
         let ids = self.keys.values().chain(self.ready.ids().filter(|id| self.may_begin(**id)));
         ids.filter_map(|id| self.plan.action(*id)).filter(|action| runs_once(action)).filter_map(|action| {
@@ -190,7 +193,7 @@ impl Driver {
         })
     }
 
-    /// Whether the plan has a task for a resource that has not ended.
+    /// Whether the plan has an unfinished action with the task `wanted` for the resource `of`.
     #[must_use]
     pub fn has_open(&self, wanted: &str, of: &str) -> bool {
         self.plan.actions.iter().any(|action| {
@@ -199,13 +202,13 @@ impl Driver {
         })
     }
 
-    /// Whether nothing else is in flight or ready to begin.
+    /// Whether no action other than this one is in flight or ready.
     #[must_use]
     pub fn is_only(&self, transition_key: &str) -> bool {
         self.keys.keys().all(|key| key == transition_key) && self.ready.ids().next().is_none()
     }
 
-    /// Whether an operation of an agent has ended as planned.
+    /// Whether a one-time agent operation of this plan is complete.
     #[must_use]
     pub fn has_run_agents(&self) -> bool {
         self.plan
@@ -214,9 +217,9 @@ impl Driver {
             .any(|action| runs_once(action) && self.steps.get(&action.id) == Some(&Step::Done))
     }
 
-    /// The next thing to begin. Pseudo actions are passed inside; ask again until `None`.
+    /// Returns the next command to dispatch. Pseudo-actions complete internally. Call this until it returns `None`.
     pub fn poll_action(&mut self, now: Now) -> Option<Command> {
-        // Every turn takes an action out of `ready` for good.
+        // Each iteration removes one action from `ready` for good, which bounds the loop.
         for _ in 0..=self.plan.actions.len() {
             let id = self.next_ready()?;
             match self.begin(id, now) {
@@ -228,7 +231,7 @@ impl Driver {
         None
     }
 
-    /// An operation of an agent ended, or a recurring one gave its first result.
+    /// Handles the result of an agent operation, or the first result of a recurring one.
     pub fn operation_ended(&mut self, transition_key: &str, rc: i32, op_status: i32) -> Matched {
         let Some(action) = self.keys.get(transition_key).and_then(|&id| self.plan.action(id)) else {
             return Matched::Unknown;
@@ -246,7 +249,7 @@ impl Driver {
         self.completed(transition_key, outcome)
     }
 
-    /// An action in flight ended.
+    /// Handles the end of an action in flight.
     pub fn completed(&mut self, transition_key: &str, outcome: Outcome) -> Matched {
         let Some(id) = self.keys.remove(transition_key) else { return Matched::Unknown };
         self.count(id, |load| load.saturating_sub(1));
@@ -258,7 +261,7 @@ impl Driver {
         matched
     }
 
-    /// An action cannot be done now. What waits for it waits on, and everything else goes on.
+    /// Marks an action in flight as failed without aborting the plan. Its dependents keep waiting, and all other actions go on.
     pub fn given_up(&mut self, transition_key: &str, why: String) {
         if let Some(id) = self.keys.remove(transition_key) {
             self.count(id, |load| load.saturating_sub(1));
@@ -266,7 +269,7 @@ impl Driver {
         }
     }
 
-    /// Why the first action that failed did so, if one did.
+    /// Returns the error of the failed action with the lowest ID, if there is one.
     #[must_use]
     pub fn first_failure(&self) -> Option<&str> {
         self.steps.values().find_map(|step| match step {
@@ -275,14 +278,14 @@ impl Driver {
         })
     }
 
-    /// Nothing new begins from now on but what [`Driver::goes_on`]. The first cause stays.
+    /// Aborts the plan: only the actions that [`Driver::goes_on`] allows still begin. The first cause is kept.
     pub fn abort(&mut self, cause: &str) {
         if self.aborted.is_none() {
             self.aborted = Some(cause.to_owned());
         }
     }
 
-    /// Actions whose answer is overdue fail, and the plan is aborted. Answers with their transition keys.
+    /// Fails the actions whose results are overdue, which aborts the plan. Returns their transition keys.
     pub fn handle_timeout(&mut self, now: Now) -> Vec<String> {
         self.settings.pacing.booting.retain(|_, until| *until > now.monotonic_ms);
         let overdue: Vec<String> = self
@@ -301,37 +304,36 @@ impl Driver {
         overdue
     }
 
-    /// When [`Driver::handle_timeout`] is wanted, on the monotonic clock.
+    /// Returns when to call [`Driver::handle_timeout`], on the monotonic clock.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<u64> {
         self.keys.values().filter_map(|&id| self.deadline(id)).chain(self.booting().values().copied()).min()
     }
 
-    /// The transition keys of what has begun and not ended.
+    /// Returns the transition keys of the actions in flight.
     pub fn in_flight(&self) -> impl Iterator<Item = &str> {
         self.keys.keys().map(String::as_str)
     }
 
-    /// Whether nothing more will come of this plan.
+    /// Whether no action is in flight and none can begin.
     #[must_use]
     pub fn is_finished(&self) -> bool {
         self.keys.is_empty() && !self.ready.ids().any(|id| self.may_begin(*id))
     }
 
-    /// Whether nothing is awaited any more but the end of such actions.
+    /// Whether no action can begin, and all actions in flight match `such`.
     #[must_use]
     pub fn awaits_only(&self, such: impl Fn(&Action) -> bool) -> bool {
         self.keys.values().all(|id| self.plan.action(*id).is_some_and(&such))
             && !self.ready.ids().any(|id| self.may_begin(*id))
     }
 
-    /// Why the plan was aborted, if it was.
+    /// Returns the cause of the abort, if the plan was aborted.
     #[must_use]
     pub fn aborted(&self) -> Option<&str> {
         self.aborted.as_deref()
     }
 
-    /// The plan that is driven.
     #[must_use]
     pub fn plan(&self) -> &Plan {
         &self.plan
@@ -343,7 +345,6 @@ impl Driver {
         self.settings.transition
     }
 
-    /// How far the plan has come.
     #[must_use]
     pub fn summary(&self) -> Summary {
         let mut summary = Summary { aborted: self.aborted.clone(), ..Summary::default() };
@@ -358,7 +359,7 @@ impl Driver {
         summary
     }
 
-    /// Takes the first action that has a free place.
+    /// Takes the first ready action that no limit holds back.
     fn next_ready(&mut self) -> Option<u32> {
         self.look_at_traffic();
         let is_open = !self.is_batch_full(false);
@@ -372,9 +373,9 @@ impl Driver {
         self.aborted.is_none() || self.goes_on(id)
     }
 
-    /// Whether an action begins although its plan was aborted. Clones hear of what was done, whatever else is to be done then
-    /// (an action of infinite priority, as Pacemaker's graphs have it). And a live migration that has left its source is
-    /// taken to its end: broken off in the middle, it would have to be stopped on both hosts and started anew.
+    /// Whether an action begins even after an abort. Clones are notified of completed actions in any case (infinite priority, as
+    /// in Pacemaker's graphs). A live migration that has left its source is finished, because a half-migrated VM would have to be
+    /// stopped on both hosts and restarted.
     fn goes_on(&self, id: u32) -> bool {
         let Some(action) = self.plan.action(id) else { return false };
         let told = action.priority >= PRIORITY_INFINITE;
@@ -390,7 +391,7 @@ impl Driver {
         }
     }
 
-    /// Whether a stop is the last step of a live migration: at the source, after the machine has arrived.
+    /// Whether a stop is the last step of a live migration: the cleanup on the source after the VM has arrived.
     fn ends_migration(&self, stop: &Action) -> bool {
         let ActionKind::Resource { resource: stopped, .. } = &stop.kind else { return false };
         stop.inputs.iter().filter_map(|&input| self.plan.action(input)).any(|input| {
@@ -406,7 +407,7 @@ impl Driver {
             Ok(Some(command)) => {
                 let deadline = match &command {
                     Command::Execute(execute) => Some(execute.timeout_ms),
-                    // A fencing has time-outs of its own, with attempts and devices: it always ends.
+                    // A fencing always ends, because its attempts and devices have their own timeouts.
                     Command::Fence { .. } => None,
                     _ => Some(0),
                 };
@@ -449,7 +450,7 @@ impl Driver {
         }
     }
 
-    /// Counts an operation in or out.
+    /// Updates the counts of operations in flight with `change`, when an action begins or ends.
     fn count(&mut self, id: u32, change: impl Fn(usize) -> usize) {
         let Some(action) = self.plan.action(id) else { return };
         let ActionKind::Resource { task, .. } = &action.kind else { return };
@@ -474,7 +475,7 @@ fn runs_once(action: &Action) -> bool {
     matches!(&action.kind, ActionKind::Resource { task, interval_ms: 0, .. } if !matches!(task.as_str(), "cancel" | "delete"))
 }
 
-/// What came of beginning an action.
+/// The result of beginning an action.
 enum Begun {
     Fired(Command),
     Passed,

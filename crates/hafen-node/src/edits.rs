@@ -1,4 +1,4 @@
-//! The coordinator's checks of an edited configuration, and the hosts' entries in it.
+//! The coordinator's validation of an edited configuration, and the upkeep of the hosts' entries in its `nodes` section.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use hafen_vm::{DEFINITION, secrets};
 /// Limit of a resource's parameters and stored definition. An operation carries them twice, and the executor accepts 64 KiB.
 const RESOURCE_BYTES_MAXIMUM: usize = 28 << 10;
 
-/// Refuses what makes a configuration wrong that was not wrong before; old faults stand in nobody's way.
+/// Rejects a change that adds errors to the configuration. Errors that existed before do not block it.
 pub(crate) fn check(before: &Cib, after: &Cib) -> Result<(), Failure> {
     let findings = checks::errors(after);
     if findings.is_empty() {
@@ -35,8 +35,8 @@ pub(crate) fn check(before: &Cib, after: &Cib) -> Result<(), Failure> {
     Err(Failure::invalid(format!("{line}{}{more}", first.problem), &first.mend))
 }
 
-/// Refuses what hosts would start a second time: a status section that comes with an edit, and is not kept, may tell of resources
-/// that run on remote nodes.
+/// Rejects a change after which hosts would start a resource a second time. A status section that comes with an edit is
+/// discarded, but may show that resources run on remote nodes.
 pub(crate) fn refuse_second_starts(after: &Cib, edits: &[Edit], now: u64) -> Result<(), Failure> {
     let judge = |status: Element<'_>| match second_starts(after, status, now) {
         Some(found) => Err(Failure::invalid(found.message, &found.mend)),
@@ -52,7 +52,7 @@ pub(crate) fn refuse_second_starts(after: &Cib, edits: &[Edit], now: u64) -> Res
     after.status().map_or(Ok(()), judge)
 }
 
-/// Keeps masks out of the configuration.
+/// Rejects a change that would store the mask of a secret instead of its value.
 pub(crate) fn refuse_masks(before: &Cib, after: &Cib) -> Result<(), Failure> {
     let Some(pair) = secrets::stored_mask(before, after) else { return Ok(()) };
     let owner =
@@ -94,7 +94,7 @@ pub(crate) fn refuse_oversized(before: &Cib, after: &Cib) -> Result<(), Failure>
     ))
 }
 
-/// The configured hosts are nodes of the CIB, whatever an edit did to that section.
+/// Adds the configured hosts that are missing from the CIB's `nodes` section, for example after an edit removed them.
 pub(crate) fn ensure_nodes(cib: &mut Cib, hosts: &BTreeMap<HostId, String>) {
     for (host, uname) in hosts {
         let known = cib.nodes().is_some_and(|nodes| {
@@ -109,7 +109,7 @@ pub(crate) fn ensure_nodes(cib: &mut Cib, hosts: &BTreeMap<HostId, String>) {
     }
 }
 
-/// Takes an entry out that is no host's.
+/// Removes an entry that belongs to no host from the `nodes` section.
 pub(crate) fn drop_node(cib: &mut Cib, id: &str) {
     let found = cib.nodes().and_then(|nodes| nodes.children().find(|node| node.id() == Some(id)));
     if let Some(node) = found.map(|element| element.node()) {
@@ -117,7 +117,7 @@ pub(crate) fn drop_node(cib: &mut Cib, id: &str) {
     }
 }
 
-/// Gives the CIB an entry for a host, or the host's entry another name.
+/// Adds a host's entry to the CIB, or renames the existing one.
 pub(crate) fn put_node(cib: &mut Cib, host: HostId, uname: &str) {
     let id = host.to_string();
     let known = cib.nodes().and_then(|nodes| {

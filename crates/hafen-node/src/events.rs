@@ -1,5 +1,5 @@
-//! What the node tells the event log: one function for each thing that can happen. The fields of an event and its text are made here,
-//! and nowhere else; the node adds its time, its host and its causes.
+//! Constructors for the entries of the event log, one for each kind of event. All fields and texts are built here. The node adds
+//! the time, the host and the causes.
 
 use hafen_protocol::HostId;
 use hafen_protocol::client::{Event, EventResult};
@@ -25,7 +25,7 @@ fn of_resource(resource: &str, event: Event) -> Event {
     Event { subject: resource.to_owned(), resource: Some(resource.to_owned()), ..event }
 }
 
-/// An event of a transition, by one of its keys (`ACTION:TRANSITION:RC:UUID`).
+/// Links an event to the transition named in a transition key (`ACTION:TRANSITION:RC:UUID`).
 fn of_transition(key: &str, event: Event) -> Event {
     let mut parts = key.split(':');
     let transition = parts.nth(1).and_then(|number| number.parse().ok());
@@ -33,18 +33,18 @@ fn of_transition(key: &str, event: Event) -> Event {
     Event { transition, planned_by, ..event }
 }
 
-/// How a host, or the end of its fencing, was lost.
+/// The way in which a host, or the result of its fencing, was lost.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Loss {
-    /// It left the ring without a word.
+    /// The host left the ring without a clean shutdown.
     LeftRing,
-    /// Its daemon is gone, and its host is in the ring.
+    /// The daemon is gone, but the host is still in the ring.
     Daemon,
-    /// The others go on without its daemon.
+    /// The daemon does not respond, and the others go on without it.
     Silent,
-    /// Its resources are unaccounted for.
+    /// The state of the host's resources is unknown.
     Unclean,
-    /// It was being fenced, and nobody will tell how that ended: why.
+    /// The host was being fenced, and no result will arrive. Holds the reason.
     FencingUnknown(String),
 }
 
@@ -59,7 +59,8 @@ pub(crate) fn host_lost(host: &str, loss: &Loss, cause: &str) -> Event {
     of_host(host, event("host-lost", text, cause))
 }
 
-/// The ownership ledger has refused an order. `is_plan_wrong`: the plan knew of the other copy, which points to a fault in Hafen.
+/// The ownership ledger has refused an order. `is_plan_wrong` means that the plan knew of the other copy, which points to a bug
+/// in Hafen.
 pub(crate) fn order_refused(order: &Execute, site: &str, why: &str, is_plan_wrong: bool) -> Event {
     let kind = if is_plan_wrong { ORDER_REFUSED } else { "order-held" };
     let text = format!("{} {} on {site} is refused", order.task, order.resource);
@@ -67,7 +68,7 @@ pub(crate) fn order_refused(order: &Execute, site: &str, why: &str, is_plan_wron
     of_transition(&order.transition_key, of_resource(&order.resource, event))
 }
 
-/// A host that was off is on again, perhaps with a machine that migrated there.
+/// A host that was off is on again, perhaps with a VM that migrated there.
 pub(crate) fn host_back(host: &str, resource: &str) -> Event {
     let text = format!("{host} is on again: {resource} may have migrated there");
     let event = event("host-back", text, "its daemon is not here yet");
@@ -83,7 +84,7 @@ pub(crate) fn joined(host: &str) -> Event {
     of_host(host, event("joined", format!("{host} has joined"), "it caught up with the coordinator"))
 }
 
-/// A host leaves; what the cluster does not manage may run on.
+/// A host leaves. Unmanaged resources may keep running on it.
 pub(crate) fn left(host: &str, running: &[String]) -> Event {
     let event = match running {
         [] => event("left", format!("{host} leaves in good order"), "it runs nothing any more"),
@@ -99,7 +100,7 @@ pub(crate) fn view(members: &[String], ring: &str) -> Event {
     event("view", format!("the cluster's members are {}", members.join(" ")), format!("ring {ring}"))
 }
 
-/// The view changed before the last one was settled; the kind tells what that cut short.
+/// The view changed before the last one was synchronised. `kind` names the phase that was interrupted.
 pub(crate) fn view_interrupted(kind: &str) -> Event {
     event(kind, "the view changed before the last one was settled", "the view changed")
 }
@@ -109,7 +110,7 @@ pub(crate) fn quorum(quorate: bool) -> Event {
     event("quorum", text, "the bus said so")
 }
 
-/// Who coordinates; nobody, where no member can.
+/// A coordinator was elected. `None` means that no member can coordinate.
 pub(crate) fn coordinator(host: Option<&str>, cause: &str) -> Event {
     match host {
         Some(host) => of_host(host, event("coordinator", format!("{host} coordinates"), cause)),
@@ -120,7 +121,7 @@ pub(crate) fn coordinator(host: Option<&str>, cause: &str) -> Event {
     }
 }
 
-/// Members did not greet in time.
+/// Members did not send their hello in time.
 pub(crate) fn greeting_timeout(hosts: &[String], seconds: u64) -> Event {
     let text = format!("{} did not answer within {seconds} s", hosts.join(", "));
     event("greeting-timeout", text, "its daemon hangs, or does not come to its turn")
@@ -131,7 +132,7 @@ pub(crate) fn other_protocol(host: &str, version: u32, ours: u32) -> Event {
     of_host(host, event("protocol", text, "its greeting cannot be read"))
 }
 
-/// This daemon cannot be part of the view, and begins anew.
+/// This daemon cannot be part of the view, and exits so that it is restarted.
 pub(crate) fn leaving(reason: &str) -> Event {
     event("leaving", reason, "it cannot be part of this view")
 }
@@ -154,7 +155,7 @@ pub(crate) fn copy_taken(from: &str) -> Event {
     of_host(from, event("copied", text, "this host was at another state"))
 }
 
-/// The configuration of this host lost a merge, and was kept.
+/// This host's configuration lost a merge, and a copy of it was kept.
 pub(crate) fn conflict(note: String) -> Event {
     event("conflict", note, "the members' configurations differ")
 }
@@ -167,7 +168,7 @@ pub(crate) fn bad_frame(from: HostId, error: impl std::fmt::Display) -> Event {
     event("garbage", format!("dropped a frame: {error}"), from.to_string())
 }
 
-/// An order of a member that does not coordinate.
+/// An order came from a member that is not the coordinator.
 pub(crate) fn stray_order(from: &str) -> Event {
     let text = "an order of a member that does not coordinate is ignored";
     of_host(from, event("garbage", text, "ordered"))
@@ -186,7 +187,7 @@ pub(crate) fn hosts_changed(change: &HostChange) -> Event {
     event("hosts", text, "the bus's list of hosts")
 }
 
-/// What was found in the store.
+/// A note on the state of the store when the daemon started.
 pub(crate) fn store(note: String) -> Event {
     event("store", note, "the daemon started")
 }
@@ -209,17 +210,17 @@ pub(crate) fn change(version: String, origin: &str) -> Event {
     Event { version: Some(version), ..event }
 }
 
-/// A cluster that starts begins to plan.
+/// A starting cluster begins to plan.
 pub(crate) fn started(all_here: bool) -> Event {
     let text = if all_here { "all hosts are here" } else { "the wait for all hosts is over" };
     event("started", text, "the cluster starts")
 }
 
-/// A transition of this host.
+/// A transition that this host has planned.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Transition<'a> {
     pub(crate) number: u64,
-    /// The run of this daemon, as transition keys name it.
+    /// The UUID of this run of the daemon, as in transition keys.
     pub(crate) planned_by: &'a str,
 }
 
@@ -237,7 +238,7 @@ impl Transition<'_> {
         self.event(event("plan-refused", text, "linted"))
     }
 
-    /// It ended; before its end, where it was aborted.
+    /// The transition has ended: complete, aborted, or with a failed action.
     pub(crate) fn ended(self, aborted: Option<&str>, failure: Option<&str>) -> Event {
         let number = self.number;
         let (result, text) = match (aborted, failure) {
@@ -258,7 +259,7 @@ pub(crate) fn settled(cause: &str) -> Event {
     event("settled", "nothing is left to do", cause)
 }
 
-/// A step of the plan was not answered in time.
+/// The result of an action did not arrive in time.
 pub(crate) fn overdue(key: &str) -> Event {
     of_transition(key, event("overdue", "a step of the plan was not answered in time", key))
 }
@@ -279,7 +280,7 @@ pub(crate) fn execute(order: &Execute, host: &str) -> Event {
     of_order(order, host, event("execute", text, order.transition_key.clone()))
 }
 
-/// An order of which the executor never heard.
+/// An order never reached the executor.
 pub(crate) fn never_began(order: &Execute, host: &str) -> Event {
     let text = format!("{} {} was ordered and never began", order.task, order.resource);
     of_order(order, host, event("forgotten", text, "the daemon ended before it told the executor"))
@@ -307,7 +308,7 @@ pub(crate) fn result(result: &OperationResult, host: &str) -> Event {
     of_order(order, host, event)
 }
 
-/// What a step of a broken migration found, in words.
+/// Describes what a recovery step of a broken migration found.
 fn found(result: &OperationResult) -> Option<&'static str> {
     Step::named(&result.order.task)?;
     Some(match crate::replica::found_by(result)? {
@@ -318,7 +319,7 @@ fn found(result: &OperationResult) -> Option<&'static str> {
     })
 }
 
-/// A host that shuts down stops a machine.
+/// A VM is stopped because it cannot migrate off a host that is shutting down.
 pub(crate) fn not_drained(resource: &str, host: &str, why: &str) -> Event {
     let text = format!("{resource} cannot leave {host} live and is shut down: {why}");
     of_resource(resource, event("drain", text, format!("{host} is shutting down")))
@@ -330,7 +331,7 @@ pub(crate) fn failures_cleared(resource: &str, why: &str) -> Event {
     of_resource(resource, event("retry", text, "retry-pause"))
 }
 
-/// A broken migration is settled.
+/// The recovery of a broken migration has ended.
 pub(crate) fn migration_settled(order: &Execute, has_moved: bool) -> Event {
     let (source, target) = crate::history::migration_of(order).unwrap_or_default();
     let text = match has_moved {
@@ -340,7 +341,7 @@ pub(crate) fn migration_settled(order: &Execute, has_moved: bool) -> Event {
     of_resource(&order.resource, event("migration-settled", text, "its migration broke"))
 }
 
-/// A result in words.
+/// Describes a result for the log.
 pub(crate) fn outcome(result: &OperationResult) -> String {
     match result.op_status {
         0 if let Some(found) = found(result) => found.to_owned(),
@@ -352,7 +353,7 @@ pub(crate) fn outcome(result: &OperationResult) -> String {
     }
 }
 
-/// Somebody said that a resource has failed.
+/// A client has reported a resource as failed.
 pub(crate) fn said_to_have_failed(resource: &str, host: &str) -> Event {
     let event = event("result", format!("{resource} on {host} is said to have failed"), "");
     let (about_host, result) = (Some(host.to_owned()), Some(EventResult::Failed));
@@ -385,7 +386,7 @@ pub(crate) fn fencings_forgotten(host: &str, origin: &str) -> Event {
     of_host(host, event("acknowledged", format!("the fencings of {host} are forgotten"), origin))
 }
 
-/// Whether resources are started on this host; if not, why.
+/// Starts on this host are refused, with the reason, or allowed again.
 pub(crate) fn starts(refused: Option<&str>) -> Event {
     match refused {
         Some(reason) => event("starts", "nothing is started on this host", reason),
@@ -442,19 +443,19 @@ fn proof_word(proof: ProofLevel) -> &'static str {
     }
 }
 
-/// Nobody can fence a host that has to be.
+/// A host must be fenced, and no member can fence it.
 pub(crate) fn unfenceable(host: &str, why: &str, cause: &str) -> Event {
     let (result, reason) = (Some(EventResult::Failed), Some(why.to_owned()));
     of_host(host, Event { result, reason, ..event("fence-failed", why, cause) })
 }
 
-/// A host was here again before the fencing of its earlier run was proven.
+/// A host rejoined before the fencing of its daemon's earlier run was proven.
 pub(crate) fn fenced_before(host: &str) -> Event {
     let text = format!("{host} had rejoined before its fencing was proven");
     of_host(host, event("fence-result-after-rejoin", text, "the proof means its earlier run"))
 }
 
-/// This member must not fence by itself.
+/// This member must not start a fencing on its own.
 pub(crate) fn fence_held(host: &str, why: &str) -> Event {
     of_host(host, event("fence-held", why, "a host that has just booted may have been fenced itself"))
 }
@@ -464,13 +465,13 @@ pub(crate) fn vouched_off(host: &str, origin: &str) -> Event {
     of_host(host, Event { operation: Some("off".to_owned()), result: Some(EventResult::Ok), ..event })
 }
 
-/// A host was here after somebody said that it is off.
+/// A host was present after an operator confirmed that it is off, so the confirmation does not count.
 pub(crate) fn word_too_old(host: &str, origin: &str) -> Event {
     let text = format!("{host} was here after somebody said that it is off: the word does not count");
     of_host(host, event("refused", text, format!("{origin} said so")))
 }
 
-/// A host is here without which the cluster was to go on.
+/// An operator asked to proceed without a host that is present.
 pub(crate) fn cannot_go_without(host: &str, origin: &str) -> Event {
     let text = format!("{host} is here: the cluster does not go on without it");
     of_host(host, event("refused", text, format!("{origin} asked for it")))

@@ -1,9 +1,11 @@
-//! Which devices fence a host, in which order, and which member runs them.
+//! Chooses the devices that fence a host, their order, and the member that runs them.
 //!
-//! `device` is one configured device, `levels` the topology, `delay` who waits how long before it shoots, `learned` what only the
-//! devices themselves know, `checks` what is looked at without harm, `warn` what an operator should know of the devices.
+//! A lost host's resources start elsewhere once its fencing succeeds, so a device that does not control the host would let them
+//! run twice. A device is therefore left out if its configuration or its own report rules out the target. One member runs all
+//! devices of a level, so a level whose devices are usable only on different hosts cannot be run.
 //!
-//! All devices of a level are run by one member: a level whose devices are usable only on different hosts cannot be done.
+//! `device` is one configured device, `levels` the topology, `delay` the fencing delays, `learned` the devices' reports, `checks`
+//! the harmless device checks, and `warn` the warnings for operators.
 
 mod checks;
 mod delay;
@@ -28,59 +30,60 @@ pub use warn::warnings;
 
 use levels::Level;
 
-/// Pacemaker's default of `stonith-max-attempts`, which also stands for values below 1.
+/// Pacemaker's default of `stonith-max-attempts`. It also replaces values below 1.
 const ATTEMPTS_MAXIMUM: u32 = 10;
 
-/// The agent that stands for a host's own watchdog: it has fenced its host when `stonith-watchdog-timeout` has passed.
+/// The agent that represents a host's own watchdog. The host counts as fenced when `stonith-watchdog-timeout` has passed.
 pub const WATCHDOG_AGENT: &str = hafen_cib::views::WATCHDOG_AGENT;
 
-/// What a choice is made from.
+/// The inputs of [`choose`].
 #[derive(Debug, Clone, Copy)]
 pub struct Situation<'a> {
-    /// The configuration, with the status where attributes of it matter.
+    /// The configuration, with the status section if its attributes matter.
     pub cib: &'a Cib,
-    /// What the scheduler tells of it.
+    /// The facts that the scheduler derives from the CIB.
     pub facts: &'a FencingFacts,
-    /// What the devices told.
+    /// The devices' reports about themselves.
     pub learned: &'a Learned,
-    /// The coordinator: it is preferred.
+    /// The coordinator, which is preferred as the member that fences.
     pub coordinator: HostId,
-    /// The members that may run fence agents, by name; the target may be one of them.
+    /// The members that may run fence agents, with their names. The target may be one of them.
     pub members: &'a BTreeMap<HostId, String>,
-    /// How many hosts are configured.
+    /// Number of configured hosts.
     pub hosts: usize,
-    /// Whether more than half of the configured hosts are here beside the target. Without that both parts of a cluster may
-    /// have quorum (`two_node`, a quorum device), feed their watchdogs, and each take the other for ended.
+    /// Whether more than half of the configured hosts are present, not counting the target. Otherwise both partitions may have
+    /// quorum (`two_node`, a quorum device), feed their watchdogs, and each treat the other as reset.
     pub majority: bool,
-    /// Whether the target feeds a watchdog. A remote node does not, nor a host that has disarmed it.
+    /// Whether the target feeds a watchdog. A remote node does not, nor does a host that has disarmed it.
     pub has_watchdog: bool,
-    /// A random number: the random part of delays is made from it.
+    /// Seed for the random part of the delays.
     pub random: u64,
 }
 
-/// How a host is fenced.
+/// The chosen way to fence a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Choice {
-    /// The member that does it.
+    /// The member that runs the fence agents.
     pub by: HostId,
     /// The levels to try, in order; all devices of a level must succeed.
     pub levels: Vec<Vec<FenceDevice>>,
     /// `reboot`, `off` or `on`.
     pub action: String,
-    /// How long the first device waits, in milliseconds.
+    /// Delay before the first device runs, in milliseconds.
     pub delay_ms: u64,
-    /// How long it may take after that, all levels together, in milliseconds.
+    /// Timeout for all levels together, after the delay, in milliseconds.
     pub timeout_ms: u64,
 }
 
 /// Chooses the levels for a target and the member that runs them. `action` is `reboot`, `off` or `on`.
 ///
-/// A device is used where no location constraint keeps it off. A member that can do an earlier level wins; then one that is not
-/// the target (nobody fences itself while another can), one where the device is started, the coordinator, the lowest number.
+/// A member may use a device unless a location constraint bans the device from it. The member that can run the earliest level
+/// wins. Ties go to one that is not the target (but see `prefers_target`), then to one where the device is started, then to the
+/// coordinator, then to the lowest node ID.
 ///
 /// # Errors
 ///
-/// Nobody can fence the target: why each device cannot, in one sentence.
+/// No member can fence the target. The message gives the reason for each device.
 pub fn choose(situation: &Situation<'_>, target_uname: &str, action: &str) -> Result<Choice, String> {
     let action = match situation.cib.property("stonith-action") {
         Some("off") if action == "reboot" => "off",
@@ -110,14 +113,15 @@ pub fn choose(situation: &Situation<'_>, target_uname: &str, action: &str) -> Re
     }
 }
 
-/// The cluster property `stonith-max-attempts`: after so many failures in a row a target is not tried again at once.
+/// Returns the cluster property `stonith-max-attempts`: the number of consecutive failures after which fencing a target is not
+/// retried at once.
 #[must_use]
 pub fn attempts_maximum(cib: &Cib) -> u32 {
     let configured = u32::try_from(cib.property_score("stonith-max-attempts").value()).unwrap_or(0);
     if configured > 0 { configured } else { ATTEMPTS_MAXIMUM }
 }
 
-/// Which member is better: the lower one, field by field.
+/// A member's rank for running a fencing. Fields compare in order, and the lower value wins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Preference {
     first_level: u32,
@@ -127,12 +131,12 @@ struct Preference {
     host: HostId,
 }
 
-/// Whether the target itself runs the level: some devices give access back only from the host that gets it.
+/// Whether the target should run the level itself. Some devices can unfence a host only from that host.
 fn prefers_target(situation: &Situation<'_>, level: &Level<'_>, action: &str) -> bool {
     action == "on" && level.devices.iter().any(|device| situation.learned.is_on_target(device.id()))
 }
 
-/// Whether a member may run all devices of a level. A watchdog needs nobody.
+/// Whether a member may run all devices of a level. The watchdog is allowed for every member.
 fn may_run(situation: &Situation<'_>, level: &Level<'_>, uname: &str) -> bool {
     level.devices.iter().all(|device| device.is_watchdog() || situation.facts.may_use(device.id(), uname))
 }
@@ -161,7 +165,7 @@ fn choice(situation: &Situation<'_>, by: HostId, usable: &[Level<'_>], target: &
         }
         levels.push(devices);
     }
-    // As Pacemaker does: a fifth more, for the work around it.
+    // Add 20% for overhead, as Pacemaker does.
     let timeout_ms = timeout_ms.saturating_mul(6) / 5;
     Choice { by, levels, action: action.to_owned(), delay_ms: delays.first_ms, timeout_ms }
 }

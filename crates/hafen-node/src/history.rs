@@ -1,7 +1,8 @@
-//! What ended operations leave on record, as Pacemaker leaves it: `R_last_0`, `R_last_failure_0`, `R_monitor_MS`,
-//! `R_migrate_to_0`, and the failure counts.
+//! The operation history in Pacemaker's format: `R_last_0`, `R_last_failure_0`, `R_monitor_MS`, `R_migrate_to_0`, and the fail
+//! counts.
 //!
-//! All members record the same ordered results, so nothing here looks at a clock: times come from the results.
+//! The scheduler derives each resource's state from these records. All members record the same results in the same order, and
+//! must get the same history. So nothing here reads a clock: times come from the results.
 
 mod digest;
 mod failures;
@@ -16,29 +17,29 @@ pub use digest::{operation_digest, restart_digest};
 use failures::{count_failure, raise_count};
 pub(crate) use remote::{inherited, went_unanswered};
 
-/// Pacemaker's `op-status` values that are told apart here.
+/// Pacemaker's `op-status` values that matter here.
 pub(crate) const STATUS_DONE: i32 = 0;
 pub(crate) const STATUS_CANCELLED: i32 = 1;
-/// The result of an operation on a resource that is not active.
+/// The exit status for a resource that is not active.
 pub(crate) const RC_NOT_RUNNING: i32 = 7;
 pub(crate) const RC_PROMOTED: i32 = 8;
-/// Active, but about to fail: shown as a failure, not counted.
+/// Active, but about to fail. It is shown as a failure, but not counted.
 pub(crate) const RC_DEGRADED: i32 = 190;
 pub(crate) const RC_DEGRADED_PROMOTED: i32 = 191;
-/// The result of an agent that failed for no special reason.
+/// The exit status for a generic error.
 const RC_ERROR: i32 = 1;
-/// The operation that stands for a failure that somebody reported.
+/// The task under which a failure reported by a client is recorded.
 const ASSERTED: &str = "asyncmon";
 
-/// What a result led to.
+/// The effect of a result on the history.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Consequence {
-    /// The record is another one than before. A result that nobody waits for, and the same result of a recurring
-    /// operation once more, change nothing.
+    /// Whether the history changed. A result whose order is not on record, or a repeated result of a recurring operation, changes
+    /// nothing.
     pub changed: bool,
-    /// It is on record as a failure.
+    /// Whether the result was recorded as a failure.
     pub failed: bool,
-    /// The failure count that it raised, if any: the attribute's name.
+    /// Name of the fail count attribute that was raised, if any.
     pub counted: Option<String>,
 }
 
@@ -77,7 +78,7 @@ pub(crate) fn assume(status: &mut HostStatus, order: &Execute) {
     }
 }
 
-/// The order leaves no record.
+/// Removes a pending order without recording a result.
 pub fn drop_pending(status: &mut HostStatus, order: &Execute) {
     let Some(status) = status.of_order(order) else { return };
     if let Some(history) = status.resources.get_mut(&order.resource) {
@@ -86,9 +87,9 @@ pub fn drop_pending(status: &mut HostStatus, order: &Execute) {
     forget_if_empty(status, &order.resource);
 }
 
-/// Records how an operation ended on a host, or on a node that it serves. `uname` names the one of them.
+/// Records the result of an operation on a host, or on a remote node connected to it. `uname` is that host's or node's name.
 ///
-/// A result counts if its order is on record: as pending, or, of a recurring operation, as the one that set it up.
+/// A result counts only if its order is pending, or is the order of a recurring operation that is on record.
 pub fn record_result(
     status: &mut HostStatus,
     result: &OperationResult,
@@ -115,10 +116,10 @@ pub fn record_result(
     if order.interval_ms == 0 {
         status.arriving.remove(&order.resource);
     }
-    // A recurring operation keeps its number through all of its results.
+    // A recurring operation keeps its call ID for all its results.
     let call_id = known.map_or(call_id, |(_, _, known)| known);
     let mut record = record_of(result, uname, call_id);
-    // Those results are ordered by their times, and the clock may have been set back.
+    // Results with the same call ID are sorted by time, and the clock may have been set back.
     let earlier =
         history.operations.values().filter(|one| one.call_id == call_id).map(|one| one.last_rc_change);
     if let Some(latest) = earlier.max().filter(|latest| *latest > record.last_rc_change) {
@@ -135,11 +136,11 @@ pub fn record_result(
         failures::end_degraded(history, order);
         tidy_after_success(history, order);
     } else if order.task == "migrate_from" {
-        // What was known before is over. Kept, it would count again once the failure has expired, and nobody would look whether the
-        // resource runs here. Any other operation takes that record's place.
+        // Drop the previous record, which any other operation would overwrite. Otherwise it would count again once the failure
+        // has expired, and the resource would not be probed here.
         history.operations.remove(&record_id(&order.resource, "monitor", 0));
     }
-    // What a plan allows to fail (on-fail=ignore) is on record and not counted; a failure out of the blue is counted.
+    // A planned operation with on-fail=ignore is recorded but not counted. A later failure of a recurring one is counted.
     let is_allowed = was_pending && order.meta.get("on_fail").is_some_and(|on_fail| on_fail == "ignore");
     let counted = match failed {
         true => count_failure(status, result, start_failure_is_fatal, is_allowed),
@@ -148,8 +149,8 @@ pub fn record_result(
     Consequence { changed: true, failed, counted }
 }
 
-/// Records that somebody says that a resource has failed: an operation of its own, `asyncmon`, that no agent did. Says
-/// whether the host knows the resource. `uname` is the name of the host of `status`.
+/// Records a failure that a client has reported, as the operation `asyncmon`, which no agent runs. Returns whether the host has a
+/// history of the resource. `uname` is the name of the host of `status`.
 pub fn record_asserted_failure(
     status: &mut HostStatus,
     resource: &str,
@@ -178,13 +179,13 @@ pub fn record_asserted_failure(
         migration: None,
         on_node: uname.to_owned(),
     };
-    // What the last real operation found stays on record.
+    // The record of the last real operation is kept.
     history.operations.insert(last_failure_id(resource), record);
     raise_count(status, &format!("{resource}#{ASSERTED}_0"), false, ended_wall_ms);
     true
 }
 
-/// Forgets a recurring operation that was ended.
+/// Removes the records of a cancelled recurring operation.
 pub fn forget_recurring(status: &mut HostStatus, resource: &str, task: &str, interval_ms: u64) {
     if let Some(history) = status.resources.get_mut(resource) {
         let key = format!("{resource}_{task}_{interval_ms}");
@@ -194,7 +195,7 @@ pub fn forget_recurring(status: &mut HostStatus, resource: &str, task: &str, int
     forget_if_empty(status, resource);
 }
 
-/// Forgets a resource's history, but not what is still being done.
+/// Deletes a resource's history, except for pending one-time operations.
 pub fn forget(status: &mut HostStatus, resource: &str) {
     status.claims.doubt(resource);
     status.broken_migrations.retain(|name, broken| name != resource || broken.next.is_some());
@@ -205,9 +206,8 @@ pub fn forget(status: &mut HostStatus, resource: &str) {
     forget_if_empty(status, resource);
 }
 
-/// An attribute was deleted: with a failure count the record of the failure that it counted goes too. A recurring operation
-/// tells only what changes: where it was the one that failed it is forgotten, so that it is started anew and tells what is the
-/// case.
+/// Handles a deleted attribute. Deleting a fail count also deletes the record of its failure. Recurring operations report only
+/// changes, so a failed one is dropped from the history. It is then restarted and reports the current state.
 pub fn attribute_deleted(status: &mut HostStatus, name: &str) {
     let Some((resource, operation)) = name.strip_prefix("fail-count-").and_then(|name| name.rsplit_once('#'))
     else {
@@ -238,7 +238,7 @@ pub fn is_active(history: &CopyOnChange<ResourceHistory>) -> bool {
             (_, STATUS_DONE, RC_NOT_RUNNING) => false,
             ("stop" | "migrate_to", STATUS_DONE, 0) => false,
             (_, STATUS_DONE, 0 | RC_PROMOTED | RC_DEGRADED | RC_DEGRADED_PROMOTED) => true,
-            // Nobody knows what a failed start, stop or migration left behind.
+            // A failed start, stop, migration, promote or demote may have left the resource active.
             ("start" | "stop" | "migrate_to" | "migrate_from" | "promote" | "demote", _, _) => true,
             _ => active,
         };
@@ -257,8 +257,8 @@ pub(crate) fn is_healthy(history: &CopyOnChange<ResourceHistory>) -> bool {
     is_active(history) && told_failure(history).is_none_or(has_recovered)
 }
 
-/// Since when the resource runs on the host, in seconds since the Unix epoch, where an agent has said that it does and nothing is
-/// under way with it. Unlike `is_active`, this is no caution but a finding.
+/// Returns since when the resource has run on the host, in seconds since the Unix epoch. `None` unless an agent has reported it
+/// running and no one-time operation is pending. Unlike `is_active`, this needs positive evidence.
 #[must_use]
 pub fn runs_since(history: &ResourceHistory) -> Option<u64> {
     if history.pending.values().any(|order| order.interval_ms == 0) {
@@ -288,7 +288,7 @@ pub fn last_failure(history: &ResourceHistory) -> Option<&OperationRecord> {
     history.operations.iter().find(|(id, _)| id.ends_with("_last_failure_0")).map(|(_, record)| record)
 }
 
-/// The failure on record that people are told of: that a probe found out about the resource is none.
+/// Returns the recorded failure that users see. A probe that found an unexpected but valid state is not shown.
 #[must_use]
 pub fn told_failure(history: &ResourceHistory) -> Option<&OperationRecord> {
     last_failure(history).filter(|record| {
@@ -306,10 +306,10 @@ pub(crate) fn failed_operation(history: &CopyOnChange<ResourceHistory>, operatio
     })
 }
 
-/// The id of the record for an operation that did not fail.
+/// Returns the ID of the record for an operation that did not fail.
 pub(crate) fn record_id(resource: &str, task: &str, interval_ms: u64) -> String {
     match (task, interval_ms) {
-        // Migrations are kept beside what came before and after them: both hosts' halves are needed to judge them.
+        // Migration records are kept beside `R_last_0`, because the scheduler needs both hosts' halves to judge a migration.
         ("migrate_to" | "migrate_from", _) => format!("{resource}_{task}_0"),
         (_, 0) => format!("{resource}_last_0"),
         _ => format!("{resource}_{task}_{interval_ms}"),
@@ -323,8 +323,8 @@ pub(crate) fn migration_of(order: &Execute) -> Option<(String, String)> {
     Some((source.clone(), target.clone()))
 }
 
-/// The parameters that force a restart, as the record names them, and their digest. Only operations that bring the
-/// resource up, or that find it, have them.
+/// Returns the parameters that force a restart, in the record's format, and their digest. Stops, demotes and recurring operations
+/// have none.
 fn restart_of(result: &OperationResult) -> Option<(String, String)> {
     let order = &result.order;
     if order.interval_ms > 0 || matches!(order.task.as_str(), "stop" | "demote") {
@@ -339,7 +339,7 @@ fn last_failure_id(resource: &str) -> String {
     format!("{resource}_last_failure_0")
 }
 
-/// Notifications, and what only changes the history itself, leave no record.
+/// Whether a task is recorded. Notifications, queries of the agent, and tasks that only edit the history are not.
 fn is_recorded(task: &str) -> bool {
     !matches!(task, "notify" | "cancel" | "delete" | "meta-data" | "validate-all")
 }
@@ -355,7 +355,7 @@ fn history_of<'a>(status: &'a mut HostStatus, order: &Execute) -> &'a mut Resour
     history
 }
 
-/// Whether that very order was pending; it is not any more.
+/// Removes exactly this order from the pending ones, and returns whether it was pending.
 fn take_pending(history: &mut ResourceHistory, order: &Execute) -> bool {
     let is_it = |pending: &Execute| pending.transition_key == order.transition_key;
     let was_pending = history.pending.get(&order.operation_key).is_some_and(is_it);
@@ -378,7 +378,7 @@ fn next_call_id(status: &HostStatus) -> u64 {
     records.map(|record| record.call_id).max().unwrap_or(0) + 1
 }
 
-/// The last result that is on record for this very order.
+/// Returns the latest recorded result of exactly this order.
 fn latest_of<'a>(history: &'a ResourceHistory, order: &Execute) -> Option<&'a OperationRecord> {
     let records =
         history.operations.iter().filter(|(_, record)| record.transition_key == order.transition_key);
@@ -392,7 +392,7 @@ fn is_failure(result: &OperationResult) -> bool {
 
 pub(crate) fn record_of(result: &OperationResult, uname: &str, call_id: u64) -> OperationRecord {
     let order = &result.order;
-    // A reload leaves the record of a start with the new parameters; one that failed, of a look at the resource.
+    // A reload is recorded as a start with the new parameters, and a failed reload as a monitor.
     let (task, operation_key) = match order.task.as_str() {
         "reload" | "reload-agent" => {
             let task = if is_failure(result) { "monitor" } else { "start" };
@@ -420,7 +420,7 @@ pub(crate) fn record_of(result: &OperationResult, uname: &str, call_id: u64) -> 
     }
 }
 
-/// A failure of a recurring operation leaves the record of its last success as it is.
+/// Stores a record. A failure of a recurring operation does not replace the record of its last success.
 fn write_record(history: &mut ResourceHistory, record: OperationRecord, failed: bool) {
     let resource = record.operation_key.strip_suffix(&format!("_{}_{}", record.task, record.interval_ms));
     let resource = resource.unwrap_or(&record.operation_key).to_owned();
@@ -432,8 +432,8 @@ fn write_record(history: &mut ResourceHistory, record: OperationRecord, failed: 
     }
 }
 
-/// With a stop ends what watched the active resource, also where it fails: who looks after such a failure is forgotten has to be
-/// started anew. What watches that a resource stays inactive goes on.
+/// Drops the recurring operations that monitor the active resource. A stop ends them even if it fails, so they must be restarted
+/// after that failure is cleared. Monitors that expect the resource to be stopped are kept.
 fn forget_watches(history: &mut ResourceHistory) {
     let watches_active = |interval_ms: u64, transition_key: &str| {
         let expected = transition_key.split(':').nth(2).and_then(|rc| rc.parse().ok());
@@ -445,7 +445,8 @@ fn forget_watches(history: &mut ResourceHistory) {
     history.pending.retain(|_, order| !watches_active(order.interval_ms, &order.transition_key));
 }
 
-/// What does not run any more is stopped, also where the stop itself had failed. Without fencing nobody would touch the resource again.
+/// Records a failed stop as successful, after a monitor has found the resource stopped. Otherwise, with fencing off, the resource
+/// would stay blocked.
 fn take_as_stopped(history: &mut ResourceHistory, resource: &str) {
     let last = history.operations.get_mut(&record_id(resource, "stop", 0));
     if let Some(stop) = last.filter(|last| last.task == "stop") {
@@ -457,25 +458,25 @@ fn take_as_stopped(history: &mut ResourceHistory, resource: &str) {
 fn tidy_after_success(history: &mut ResourceHistory, order: &Execute) {
     match order.task.as_str() {
         "stop" => {
-            // What arrived here or left from here before is over: kept, it would answer for the next migration.
+            // Earlier migrations to or from this host are over. If kept, their records would be taken for those of the next one.
             forget_migration(history, "migrate_to");
             forget_migration(history, "migrate_from");
         }
         "start" => history.operations.retain(|_, record| !record.task.starts_with("migrate_")),
-        // The other half of an earlier migration says nothing about this one.
+        // The other half of an earlier migration does not apply to this one.
         "migrate_to" => forget_migration(history, "migrate_from"),
         "migrate_from" => forget_migration(history, "migrate_to"),
         _ => {}
     }
 }
 
-/// Forgets the record of a migration's half, unless it is that of a failure.
+/// Removes the record of one half of a migration, unless it is the failure record.
 fn forget_migration(history: &mut ResourceHistory, task: &str) {
     history.operations.retain(|id, record| record.task != task || id.ends_with("_last_failure_0"));
 }
 
-/// A resource was started anywhere, or stopped on a host that it had migrated to: that counts, and not what another host remembers of
-/// having sent it there, where it was looked for since. Kept, the record would have the resource restarted for ever.
+/// Drops the source's `migrate_to` record after the resource was started anywhere, or stopped on the target (`stopped_on`), if a
+/// later probe found the source empty. If kept, the record would make the scheduler restart the resource for ever.
 pub fn forget_departure(status: &mut HostStatus, resource: &str, stopped_on: Option<&str>) {
     let Some(history) = status.resources.get(resource) else { return };
     let last = history.operations.get(&format!("{resource}_last_0"));

@@ -1,7 +1,7 @@
 //! Pure: one member of a cluster as a state machine.
 //!
-//! `Node` takes what the bus, the disk, the executor, fence agents and clients say, and answers with what must be
-//! sent, written, run and told. It does no input or output itself; see `api` for the boundary.
+//! `Node` takes inputs from the bus, the disk, the executor, fence agents and clients. It returns the messages to send, the files
+//! to write, the operations to run and the replies. It does no I/O itself; `api` defines the boundary.
 
 pub mod api;
 mod claims;

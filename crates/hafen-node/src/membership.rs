@@ -1,4 +1,8 @@
-//! The life of one view at one member: greeting, election, copying, synchronised; terms and what is on whose disk.
+//! One member's state within one view: hellos, election, state transfer, the term, and each host's progress in persisting
+//! changes.
+//!
+//! A member may enter a view with an older state than the others. It applies ordered messages only once it has the coordinator's
+//! state, or the replicas would diverge. All of this is reset with each view.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,70 +12,67 @@ use hafen_protocol::{HostId, MemberId, View};
 
 use crate::replica::HostRecord;
 
-/// How far a member is in its view.
+/// A member's phase within its view.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Phase {
     /// There is no view.
     Detached,
-    /// The members tell each other who they are.
+    /// The members exchange hellos.
     Greeting,
-    /// The coordinator's copy is on its way here; ordered messages wait for it.
+    /// This member waits for a copy of the coordinator's state. Ordered messages are queued until it arrives.
     Copying,
-    /// This member is at the coordinator's state.
+    /// This member has the coordinator's state.
     Synchronised,
 }
 
 /// An ordered message that waits for the coordinator's copy.
 #[derive(Debug, Clone)]
 pub struct Waiting {
-    /// Its place in the view's order.
+    /// The message's position in the view's total order.
     pub position: u64,
-    /// Its sender.
     pub from: MemberId,
-    /// What it says.
     pub message: Message,
 }
 
-/// What a member knows of its view.
+/// A member's knowledge of its view.
 #[derive(Debug, Clone)]
 pub struct Membership {
     /// The current view.
     pub view: Option<View>,
-    /// How far it is.
     pub phase: Phase,
-    /// The greetings so far.
+    /// The hellos received so far.
     pub hellos: BTreeMap<MemberId, Hello>,
-    /// Members that the others go on without, because they did not greet in time or cannot be understood.
+    /// Members that the others go on without, because their hello was late or cannot be parsed.
     pub silent: BTreeSet<HostId>,
-    /// Members that have yet to tell what they know of a host that does not speak for itself: they were with it last.
+    /// For each silent or absent host, the member that saw it last and has yet to send its record of that host.
     pub must_report: BTreeMap<HostId, MemberId>,
-    /// What they told.
+    /// The records that those members have sent.
     pub last_seen: BTreeMap<HostId, HostRecord>,
-    /// Members that speak another version of the messages, and which.
+    /// Members that use another protocol version, with that version.
     pub foreign: BTreeMap<HostId, u32>,
-    /// Members that are at the coordinator's state.
+    /// Members that have the coordinator's state.
     pub synchronised: BTreeSet<HostId>,
-    /// Who coordinates, once elected; nobody where no member has a complete state.
+    /// The coordinator. `None` before the election, or if no member has a complete state.
     pub coordinator: Option<MemberId>,
-    /// How often another member took over coordination within the view.
+    /// Number of times that the coordinator changed within this view.
     pub successions: u32,
     /// Whether this member coordinated the last view in which there was a coordinator.
     pub coordinated: bool,
-    /// Messages of this view delivered so far.
+    /// Number of messages delivered in this view.
     pub position: u64,
-    /// Orders of this member that were not delivered yet, to itself either.
+    /// Number of this member's commands that the bus has not yet delivered back to it.
     pub unheard_orders: usize,
-    /// Messages that wait for the copy.
+    /// Messages that are queued until the copy arrives.
     pub waiting: Vec<Waiting>,
-    /// A copy that came before the last greeting.
+    /// A copy that arrived before the last hello.
     pub early_copy: Option<(MemberId, StateCopy)>,
     /// The term that the coordinator proposed in this view, and the position of its proposal.
     pub term: Option<(u64, u64)>,
-    /// Whether the term's first change was delivered: from then on the configuration can be changed.
+    /// Whether the term's first change was delivered. Only then can the configuration be changed.
     pub term_open: bool,
-    /// Up to which position each host has everything on its disk.
+    /// For each host, the position up to which it has persisted everything.
     pub persisted: BTreeMap<HostId, u64>,
-    /// Hosts whose disks do not take writes.
+    /// Hosts whose disks reject writes, with the error.
     pub failed_disks: BTreeMap<HostId, String>,
 }
 
@@ -102,7 +103,7 @@ impl Default for Membership {
 }
 
 impl Membership {
-    /// A new view begins.
+    /// Resets the state for a new view.
     pub fn enter(&mut self, view: View) {
         *self = Membership {
             view: Some(view),
@@ -112,7 +113,7 @@ impl Membership {
         };
     }
 
-    /// The bus is gone.
+    /// Resets the state after the bus is lost.
     pub fn detach(&mut self) {
         *self = Membership { coordinated: self.coordinated, ..Membership::default() };
     }
@@ -122,12 +123,12 @@ impl Membership {
         self.view.as_ref().is_some_and(|view| view.hosts.contains(&host))
     }
 
-    /// Whether all members of the view have greeted.
+    /// Whether the view has all the hellos and reports that it needs to begin.
     pub fn all_greeted(&self) -> bool {
         self.view.is_some() && self.missing().is_empty()
     }
 
-    /// The members of the view that have not said all that it needs to begin, but for those that the others go on without.
+    /// Returns the members whose hello or report is outstanding, except those that the others go on without.
     pub fn missing(&self) -> BTreeSet<MemberId> {
         let members = self.view.iter().flat_map(View::member_ids);
         let must_report = |member: &MemberId| self.must_report.values().any(|one| one == member);
@@ -137,19 +138,19 @@ impl Membership {
             .collect()
     }
 
-    /// The others go on without these hosts' members, also where they have greeted.
+    /// Marks these hosts' members as silent, even if they have sent a hello.
     pub fn go_without(&mut self, silent: BTreeSet<HostId>) {
         self.hellos.retain(|member, _| !silent.contains(&member.host));
         self.silent.extend(silent);
     }
 
-    /// The hosts whose members speak for themselves.
+    /// Returns the hosts in the view that are not silent.
     pub fn present(&self) -> BTreeSet<HostId> {
         let members = self.view.iter().flat_map(|view| view.members.keys());
         members.copied().filter(|host| !self.silent.contains(host)).collect()
     }
 
-    /// The hosts that have everything up to a position on their disks.
+    /// Returns the hosts with a healthy disk that have persisted everything up to a position.
     pub fn persisted_at(&self, position: u64) -> BTreeSet<HostId> {
         let there = |&(host, &through): &(&HostId, &u64)| {
             through >= position && !self.failed_disks.contains_key(host)
@@ -169,7 +170,8 @@ mod tests {
         MemberId { host: HostId(host), incarnation: Incarnation(1) }
     }
 
-    /// Hosts 1 and 2 have greeted; host 3 is silent. Each heard of it in that ring; nothing: it speaks for the last release.
+    /// Hosts 1 and 2 have sent hellos, and host 3 is silent. `rings` has the ring in which each last heard from host 3. `None`
+    /// stands for a daemon of the previous release.
     fn heard(rings: [Option<u64>; 2]) -> BTreeMap<HostId, MemberId> {
         let mut membership = Membership { silent: BTreeSet::from([HostId(3)]), ..Membership::default() };
         for (host, ring) in (1..).zip(rings) {

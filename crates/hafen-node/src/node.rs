@@ -1,8 +1,9 @@
-//! The node: its parts, and the way of an input through them.
+//! The node: the state of one cluster member, and the dispatch of its inputs.
 //!
-//! `handle` gives the input to the module that it concerns, then `step` lets each part say what follows from the new
-//! state. A host's failure walks `view` (lost, unclean) → `plan` (schedule, then `step_driver`) → `fence` and `delivered` (fence,
-//! proof, execute, result) → `plan` (nothing left to do).
+//! All members must reach the same verdicts, or one could start what another still runs. So a member multicasts each decision,
+//! and acts on it only when the bus delivers it in the total order. `handle` passes an input to its module, then `step` lets each
+//! module react to the new state. A host failure goes through `view` (lost, unclean), `plan` (schedule, then `step_driver`),
+//! `fence` and `delivered` (fence, proof, execute, result), and `plan` again (nothing left to do).
 
 mod access;
 mod admission;
@@ -77,7 +78,7 @@ use crate::testing::Mistake;
 
 pub use local::Checkpoint;
 
-/// How long a node sleeps at least after the bus had no room for a message, in milliseconds.
+/// Minimum delay before a retry after the bus had no room for a message, in milliseconds.
 const SEND_AGAIN_MS: u64 = 100;
 
 /// One member of a cluster.
@@ -90,45 +91,47 @@ pub struct Node {
     quorum: QuorumJoiner,
     membership: Membership,
     replica: replicated::Replicated,
-    /// Since when there is no quorum, on the monotonic clock.
+    /// Time at which quorum was lost, on the monotonic clock. `None` once it is back.
     quorum_lost_at: Option<u64>,
-    /// When quorum came back after it was away for a while, on the monotonic clock.
+    /// Time at which quorum returned after a longer loss, on the monotonic clock.
     quorum_back_at: Option<u64>,
     /// When the ring last gained a host, on the monotonic clock.
     ring_grown_at: Option<u64>,
-    /// The last ring with quorum in which this member was synchronised.
+    /// Sequence number of the last quorate ring in which this member was synchronised.
     quorate_ring: u64,
     /// Whether this run of the daemon was synchronised with a majority of the configured hosts at least once.
     met_majority: bool,
-    /// The hosts that the engine of the bus says are configured; nothing where it never says so.
+    /// The configured hosts as the bus reports them (Corosync's node list). `None` if the bus has not reported any.
     nodelist: Option<BTreeMap<HostId, String>>,
-    /// Absent hosts without which an operator has the cluster go on: their votes are not expected.
+    /// Absent hosts that an operator has given up with `proceed-without`. Their votes are not expected.
     gone_for_good: BTreeSet<HostId>,
-    /// Whether this member can tell that absent hosts are still off.
+    /// Whether this member has evidence that absent hosts are still off.
     witness: witness::Witness,
     /// When the bus last had no room for a message, on the monotonic clock.
     refused_at: Option<u64>,
-    /// What was lost, while there is no bus.
+    /// Set while the connection to the bus is lost.
     lost: Option<solo::LostBus>,
-    /// How often this host went on alone.
+    /// Number of local views that this host has formed without a bus.
     alone_views: u64,
-    /// How long the others' greetings are waited for.
+    /// The timer for the other members' hellos.
     greeting_wait: greeting::GreetingWait,
-    /// How busy the hosts are.
+    /// The hosts' load.
     load: load::Load,
-    /// Whether anything may be started here.
+    /// Whether resources may start on this host.
     starts: starts::Starts,
     /// The search for copies that the cluster did not start.
     copies: copies::Copies,
-    /// Who of the view was heard of late.
+    /// The liveness of the view's members.
     pulse: pulse::Pulse,
-    /// Daemons of other hosts that speak another version of the messages, until they greet in this one.
+    /// Hosts whose daemons use another protocol version, with that version. An entry is removed when the host sends a compatible
+    /// hello.
     foreigners: BTreeMap<HostId, u32>,
-    /// When a member that could not greet gives up, on the monotonic clock.
+    /// Deadline for sending this member's own hello, on the monotonic clock.
     greet_by: Option<u64>,
-    /// Since when this member waits for a copy, on the monotonic clock.
+    /// Time at which this member began to wait for a copy of the state, on the monotonic clock.
     copying_since: Option<u64>,
-    /// False after the replicas were found to differ: then a full copy is needed.
+    /// Whether this member's state is usable. False if the store was damaged or the replicas diverged, which calls for a full
+    /// copy.
     complete: bool,
     store: Store,
     disk: disk::Disk,
@@ -138,22 +141,23 @@ pub struct Node {
     retries: retries::Retries,
     stopwatches: stopwatches::Stopwatches,
     requests: requests::Requests,
-    /// What this member was asked to change, where it coordinates.
+    /// The change requests that this member has queued as the coordinator.
     change_queue: change_queue::ChangeQueue,
-    /// What the event log was told.
+    /// Bookkeeping for the event log.
     log: log::Log,
-    /// What the fence devices told this host.
+    /// The fence devices' reports to this host.
     learned: Learned,
-    /// What it does wrong, for tests of the simulation.
+    /// A deliberate bug, for testing the simulation.
     pub(crate) mistake: Option<Mistake>,
 }
 
 impl Node {
-    /// A daemon that starts: `files` is what its store's directory holds, `remembered` what an earlier run of the daemon
-    /// in the same boot of the host put out as `Output::Remember`.
+    /// Creates the node of a starting daemon. `files` are the contents of the store's directory. `remembered` is the last
+    /// `Output::Remember` of an earlier run of the daemon in this boot.
     ///
     /// # Errors
-    /// When the disk holds no configuration, and the initial one is no CIB.
+    ///
+    /// The store has no configuration, and the initial one is not a valid CIB.
     pub fn new(
         identity: Identity,
         settings: Settings,
@@ -223,30 +227,28 @@ impl Node {
         Ok(node)
     }
 
-    /// Reads messages in another way, which must come to the same: a simulation reads each once for all members.
+    /// Replaces the message decoder with an equivalent one. The simulation uses this to decode each message once for all members.
     #[doc(hidden)]
     pub fn decode_with(&mut self, decode: Decode) {
         self.transport.decode_with(decode);
     }
 
-    /// Makes states of the configuration in another way, which must come to the same: a simulation makes each once for all
-    /// members.
+    /// Replaces the function that builds each state of the configuration with an equivalent one. The simulation uses this to
+    /// build each state once for all members.
     #[doc(hidden)]
     pub fn follow_with(&mut self, follow: Follow) {
         self.replica.follow_with(follow);
     }
 
-    /// This run of this host's daemon.
+    /// Returns this member's ID: the host and this run of its daemon.
     pub fn me(&self) -> MemberId {
         MemberId { host: self.identity.host, incarnation: self.identity.incarnation }
     }
 
-    /// The replicated state, for those who look from outside.
     pub fn replica(&self) -> &Replica {
         &self.replica
     }
 
-    /// How far this member is in its view, for those who look from outside.
     pub fn membership(&self) -> &Membership {
         &self.membership
     }
@@ -261,13 +263,13 @@ impl Node {
         self.membership.phase == Phase::Synchronised && self.requests.is_settled()
     }
 
-    /// Whether the view has quorum; false while that is not known.
+    /// Whether the view has quorum. False while that is unknown.
     pub fn quorate(&self) -> bool {
         self.quorum.quorate().unwrap_or(false)
     }
 
-    /// Multicasts a message in the current view. Nothing happens here: every member, this one too, acts on it in `delivered.rs` when it
-    /// comes back in the total order. False: there is no room or no view, and it must be sent again later.
+    /// Multicasts a message in the current view. It has no effect yet: every member, including this one, applies it in
+    /// `delivered.rs` when the bus delivers it. Returns false if there is no room or no view; the caller must then retry.
     fn multicast(&mut self, message: &Message) -> bool {
         let Some(view) = &self.membership.view else { return false };
         let sent = self.transport.send(message, view.id()).is_ok();
@@ -278,7 +280,7 @@ impl Node {
         sent
     }
 
-    /// What follows from the state, after every input.
+    /// Lets each module react to the current state. Runs after every input.
     fn step(&mut self) {
         self.step_alone();
         self.step_greeting();
@@ -359,12 +361,12 @@ impl Machine for Node {
             self.retries_timeout(),
         ];
         let due = own.into_iter().chain(waits).flatten().min()?;
-        // What could not be sent stays due.
+        // A timer whose message could not be sent stays due, so delay the retry.
         Some(self.refused_at.map_or(due, |at| due.max(at + SEND_AGAIN_MS)))
     }
 }
 
-/// The configuration, and the state of tickets: the rest of the status comes from the hosts, and is never kept.
+/// Clears the status section, except for ticket state. All other status comes from the hosts, and is never stored.
 pub(crate) fn without_status(mut cib: Cib) -> Cib {
     crate::status_xml::cleared(&mut cib);
     cib

@@ -1,4 +1,4 @@
-//! Cluster properties that a node itself obeys.
+//! The cluster properties that the node itself applies, outside the scheduler.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,18 +10,18 @@ use hafen_scheduler::joined::{self, Connection};
 
 use crate::driver::DriverSettings;
 
-/// The properties that are looked at with every input, read once for each state of the configuration.
+/// The properties that are needed for every input, cached for each version of the configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Properties {
     /// `no-quorum-policy`.
     pub no_quorum_policy: Option<String>,
     /// See [`watchdog_device_timeout_ms`].
     pub watchdog_device_timeout_ms: u64,
-    /// `stonith-watchdog-timeout`; a negative one counts for nobody.
+    /// `stonith-watchdog-timeout`. With a negative value, no host is fenced by its watchdog.
     pub watchdog_timeout_ms: i64,
-    /// `daemon-restart-timeout`, where it is configured.
+    /// `daemon-restart-timeout`, if it is configured.
     pub daemon_restart_timeout_ms: Option<u64>,
-    /// Whether hosts are fenced.
+    /// `stonith-enabled`.
     pub fencing_enabled: bool,
     /// `startup-fencing`.
     pub startup_fencing: bool,
@@ -45,13 +45,13 @@ pub(crate) struct Properties {
     pub replicas: Vec<Replica>,
 }
 
-/// A node without a cluster stack.
+/// A remote node or guest node, which has no cluster stack.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Remote {
     pub connection: Connection,
     /// The SHA-256 of its certificate. A bundle's node has none.
     pub certificate: String,
-    /// Of a bundle's node: the one resource that it runs.
+    /// The only resource that a bundle's node runs. `None` for other nodes.
     pub primitive: Option<String>,
 }
 
@@ -79,12 +79,11 @@ fn retry_pauses_ms(cib: &Cib) -> BTreeMap<String, u64> {
 }
 
 impl Properties {
-    /// Whether hosts go on without quorum as they do with it.
+    /// Whether `no-quorum-policy` is `ignore`.
     pub(crate) fn ignores_quorum(&self) -> bool {
         self.no_quorum_policy.as_deref() == Some("ignore")
     }
 
-    /// What a configuration says.
     pub(crate) fn of(cib: &Cib) -> Properties {
         let restart_timeout = cib.configured_property("daemon-restart-timeout");
         let replicas = bundles::replicas(cib);
@@ -109,7 +108,8 @@ impl Properties {
     }
 }
 
-/// The outermost resources whose `resource-discovery` a location constraint limits. `None`: a pattern, set or tag may mean any.
+/// Returns the top-level resources whose `resource-discovery` a location constraint limits. `None` if such a constraint uses a
+/// pattern, set or tag, which may match any resource.
 fn confined(cib: &Cib) -> Option<BTreeSet<String>> {
     let constraints = cib.constraints().into_iter().flat_map(|section| section.children());
     let limiting =
@@ -134,7 +134,7 @@ fn remotes(cib: &Cib, replicas: &[Replica]) -> BTreeMap<String, Remote> {
     certificates.into_iter().filter_map(both).chain(replicas.iter().filter_map(inside)).collect()
 }
 
-/// What a driver of plans obeys; its transition and name are the caller's.
+/// Returns the configured limits of a plan's driver. The caller fills in the transition number and UUID.
 pub(crate) fn driver_settings(cib: &Cib) -> DriverSettings {
     let number =
         |name: &str, default: i64| cib.property(name).and_then(|value| value.parse().ok()).unwrap_or(default);
@@ -147,8 +147,7 @@ pub(crate) fn driver_settings(cib: &Cib) -> DriverSettings {
     }
 }
 
-/// How long the coordinator goes at most without planning again, in milliseconds: `cluster-recheck-interval`, or its
-/// default where that is 0.
+/// Returns `cluster-recheck-interval` in milliseconds, or its default if it is 0. This is the longest time between two plans.
 pub(crate) fn recheck_interval_ms(cib: &Cib) -> u64 {
     match cib.property_duration_ms("cluster-recheck-interval") {
         0 => 15 * 60 * 1000,
@@ -156,12 +155,12 @@ pub(crate) fn recheck_interval_ms(cib: &Cib) -> u64 {
     }
 }
 
-/// From which load on a host is busy, in percent of a core (`load-threshold`); 0: never.
+/// Returns the load from which a host counts as busy (`load-threshold`), in percent of a core. 0 disables this.
 pub(crate) fn load_threshold_percent(cib: &Cib) -> u64 {
     cib.property("load-threshold").and_then(|value| value.trim_end_matches('%').parse().ok()).unwrap_or(0)
 }
 
-/// Which proof is enough to free what a fenced host ran.
+/// Returns the weakest proof of fencing that releases a host's resources (`fencing-proof-minimum`).
 fn proof_minimum(cib: &Cib) -> ProofLevel {
     match cib.property("fencing-proof-minimum") {
         Some("off-verified") => ProofLevel::OffVerified,
@@ -171,22 +170,22 @@ fn proof_minimum(cib: &Cib) -> ProofLevel {
     }
 }
 
-/// Whether a host that has lost quorum may take its time to stop what it runs: only a fence device, or a person, frees that for others.
-/// A watchdog does not wait, and with `ignore` hosts without quorum recover what the others ran.
+/// Whether a host that has lost quorum may delay its stops, because only a fence device or an operator releases its resources. A
+/// watchdog does not wait, and with `ignore`, hosts without quorum recover the resources of the others.
 fn patient_without_quorum(cib: &Cib) -> bool {
     let ignores = cib.property("no-quorum-policy") == Some("ignore");
     cib.property_boolean("stonith-enabled") && watchdog_device_timeout_ms(cib) == 0 && !ignores
 }
 
-/// What `have-watchdog` must say, where it says something else: without it, and without a fence device, the scheduler
-/// starts and stops nothing.
+/// Returns the value that `have-watchdog` needs, or `None` if it is correct. Without that property and without a fence device,
+/// the scheduler starts and stops nothing.
 fn watchdog_to_note(cib: &Cib) -> Option<bool> {
     let counted_on = watchdog_device_timeout_ms(cib) > 0;
     (cib.property_boolean("have-watchdog") != counted_on).then_some(counted_on)
 }
 
-/// How long a host's watchdog waits after it was last fed, in milliseconds (`watchdog-timeout`); 0 where no watchdog is
-/// counted on, because `stonith-watchdog-timeout` is 0.
+/// Returns the timeout of a host's watchdog device (`watchdog-timeout`), in milliseconds. It is 0 if watchdog fencing is off,
+/// because `stonith-watchdog-timeout` is 0.
 fn watchdog_device_timeout_ms(cib: &Cib) -> u64 {
     match cib.property_timeout_ms("stonith-watchdog-timeout") {
         0 => 0,
@@ -194,9 +193,9 @@ fn watchdog_device_timeout_ms(cib: &Cib) -> u64 {
     }
 }
 
-/// The longest timeout of a host's watchdog device that is short enough, in milliseconds: within `stonith-watchdog-timeout` a
-/// daemon may be away for its time, and then the device counts down. The configured `watchdog-timeout` is taken as it is, as long
-/// as it is shorter than that: `hafen check` tells where the sum does not fit.
+/// Returns the longest safe timeout of a host's watchdog device, in milliseconds. It must fit into `stonith-watchdog-timeout`
+/// together with `daemon-restart-timeout`, since the device counts down only after that. The configured `watchdog-timeout` is
+/// always accepted if it is shorter than `stonith-watchdog-timeout`, and `hafen check` reports a sum that does not fit.
 pub(crate) fn watchdog_limit_ms(properties: &Properties, daemon_restart_timeout_ms: u64) -> u64 {
     let Ok(assumed_ms) = u64::try_from(properties.watchdog_timeout_ms) else { return u64::MAX };
     let latest_ms = assumed_ms.saturating_sub(1);
@@ -220,7 +219,7 @@ mod tests {
             );
             Cib::parse(&xml).expect("a CIB")
         };
-        // The device is to wait 5 s, and the daemon may be away for 20 s.
+        // The device's timeout is 5 s, and the daemon may be away for 20 s.
         for (timeout, limit_ms) in [("60s", 39_999), ("10s", 5_000), ("5s", 4_999), ("-1", u64::MAX)] {
             assert_eq!(watchdog_limit_ms(&Properties::of(&cib(timeout)), 20_000), limit_ms, "{timeout}");
         }

@@ -1,4 +1,7 @@
-//! The replicated state: what every synchronised member of a view has alike, changed only by ordered messages.
+//! The replicated state: the configuration, the records of all hosts, and the fencings.
+//!
+//! Every member checks each order against its own replica, so replicas that differ would disagree on what may start. The state
+//! therefore changes only through views and ordered messages, identically on all synchronised members.
 
 mod alarms;
 mod arrivals;
@@ -33,59 +36,54 @@ pub(crate) use remotes::Standing;
 use crate::claims;
 use crate::events::Loss;
 
-/// Begins the error of a fencing whose end nobody will tell any more.
+/// Prefix of the error of a fencing whose result will never be reported.
 pub(crate) const OUTCOME_UNKNOWN: &str = "its outcome is unknown";
 
-/// How a host stands, seen from the cluster.
+/// The state of a host, as the cluster sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum HostState {
     /// Configured, and not seen since the cluster's start.
     Unseen,
-    /// In the view, and not yet at the coordinator's state.
+    /// In the view, but not yet synchronised with the coordinator.
     Joining,
-    /// In the view, at the coordinator's state.
+    /// In the view, and synchronised with the coordinator.
     Member,
-    /// In the ring, but its daemon is gone.
+    /// Its daemon is gone or hangs, but the host is in the ring or is expected to return to it.
     DaemonLost,
-    /// Its resources are unaccounted for.
-    Unclean {
-        /// Why.
-        cause: String,
-    },
-    /// It runs nothing: it left in good order, or it is proven off.
+    /// The state of its resources is unknown.
+    Unclean { cause: String },
+    /// The host runs nothing: it left cleanly, or it is proven off.
     Down {
-        /// How that is known; `None`: it said so itself when it left.
+        /// The proof of fencing, or `None` if the host left cleanly.
         proof: Option<ProofLevel>,
     },
 }
 
-/// What is known about a host.
+/// The cluster's record of a host.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct HostRecord {
-    /// Its name.
     pub uname: String,
-    /// The last run of its daemon that was in a view.
+    /// The last incarnation of its daemon that was in a view.
     pub incarnation: Option<Incarnation>,
-    /// The boot that it was last seen in.
+    /// The ID of the boot in which it was last seen.
     pub boot_id: String,
-    /// The run of its daemon that told that boot: a newer one that was in a view and said nothing may be in another.
+    /// The incarnation that reported `boot_id`. A newer one that was in a view without a hello may belong to another boot.
     #[serde(default)]
     pub booted_as: Option<Incarnation>,
-    /// Whether it is a member, lost, off, ….
     #[serde(rename = "standing")]
     pub state: HostState,
-    /// What runs and ran there.
+    /// Its operation history, claims and transient attributes.
     pub status: HostStatus,
-    /// The sequence of the last ring in which this was heard: in two parts of a cluster, the higher one is newer.
+    /// The sequence number of the last ring in which this record was current. When partitions merge, the higher one is newer.
     #[serde(default)]
     pub heard_in: u64,
-    /// It was out of sight since it last told what it runs: others may have had it start anything.
+    /// Whether the host was out of sight since its last report. Another partition may then have started anything on it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub outdated: bool,
 }
 
 impl HostRecord {
-    /// A host that nothing is known of but how it stands.
+    /// Creates a record with only a name and a state.
     pub fn new(uname: &str, state: HostState) -> HostRecord {
         HostRecord {
             uname: uname.to_owned(),
@@ -99,46 +97,43 @@ impl HostRecord {
         }
     }
 
-    /// Whether its daemon is in the view.
+    /// Whether the host is a member, is joining, or has lost only its daemon.
     pub(crate) fn is_present(&self) -> bool {
         matches!(self.state, HostState::Joining | HostState::Member | HostState::DaemonLost)
     }
 }
 
-/// A fencing that ended.
+/// A finished fencing.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct FenceEntry {
-    /// What was ordered.
     pub start: FenceStart,
-    /// How it ended.
     pub result: FenceResult,
 }
 
-/// The part of the state that neither the configuration nor the members' own words carry; it travels in a copy.
+/// The part of a state copy that is neither in the configuration nor in the members' hellos.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Shared {
-    /// The configured hosts.
     #[serde(default)]
     pub configured: BTreeMap<HostId, String>,
-    /// Hosts without a member in the view that has greeted.
+    /// The records of the hosts that have sent no hello in this view.
     pub absent: BTreeMap<HostId, HostRecord>,
-    /// Resources that may have arrived on hosts that speak for themselves.
+    /// The resources that may have migrated to hosts that have sent a hello.
     #[serde(default)]
     pub arriving: Arrivals,
     /// Fencings in flight.
     pub fencings: BTreeMap<String, FenceStart>,
-    /// Fencings that ended, the oldest first.
+    /// Finished fencings, the oldest first.
     pub fence_history: Vec<FenceEntry>,
-    /// Whether this cluster has planned since its start.
+    /// Whether the cluster's startup wait is over, so that it plans.
     pub seasoned: bool,
 }
 
-/// Why a change did not apply.
+/// The reason why a configuration change was not applied.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Refusal {
-    /// It starts from another state; its origin may make it again.
+    /// The change is based on another state. Its sender may retry it.
     Stale,
-    /// It started from this state and led to another one than its origin's: the replicas differ.
+    /// The change is based on this state, but has another result here than at its sender: the replicas differ.
     Diverged(String),
 }
 
@@ -147,38 +142,38 @@ pub enum Refusal {
 pub struct Replica {
     configuration: Arc<Configuration>,
     follow: Follow,
-    /// Under which coordinator the last change was made.
+    /// The term and the coordinator of the last change.
     pub lineage: Lineage,
-    /// The configured hosts: majorities are counted over these.
+    /// The configured hosts. Majorities are counted over these.
     pub configured: BTreeMap<HostId, String>,
-    /// All configured hosts, and others that are here.
+    /// The records of all configured hosts, and of others that are present.
     pub hosts: BTreeMap<HostId, HostRecord>,
     /// Fencings in flight.
     pub fencings: BTreeMap<String, FenceStart>,
-    /// Fencings that ended, the oldest first.
+    /// Finished fencings, the oldest first.
     pub fence_history: Vec<FenceEntry>,
-    /// Whether this cluster has planned since its start.
+    /// Whether the cluster's startup wait is over, so that it plans.
     pub seasoned: bool,
-    /// What ran on several hosts at once, the oldest first.
+    /// The alarms for resources that ran on several hosts at once, the oldest first.
     pub alarms: Vec<Alarm>,
-    /// The remote nodes that no host is connected to, as far as anything is known of them. Greetings carry this.
+    /// The last known state of the remote nodes that no host is connected to. Hellos carry it.
     pub closed: BTreeMap<String, Closed>,
-    /// What may run on several hosts at once, and is looked at again.
+    /// The resources that may be running on several hosts at once, and are probed again.
     possible_doubles: BTreeMap<String, alarms::PossibleDouble>,
     /// The resources on each host for which a result was due when the view began.
     untold: BTreeSet<(HostId, String)>,
-    /// The sequence of the current ring.
+    /// The sequence number of the current ring.
     ring: u64,
-    /// The hosts in it.
+    /// The hosts in the current ring.
     in_ring: BTreeSet<HostId>,
 }
 
-/// Whether a fencing counts on its target's own watchdog, perhaps after other devices.
+/// Whether a fencing relies on its target's own watchdog, possibly after other devices.
 fn by_watchdog(start: &FenceStart) -> bool {
     start.levels.iter().flatten().any(|device| device.agent == crate::fence_devices::WATCHDOG_AGENT)
 }
 
-/// Whether a fencing only waits for its target's watchdog, and touches nothing.
+/// Whether a fencing only waits for its target's watchdog, and uses no other device.
 fn only_by_watchdog(start: &FenceStart) -> bool {
     by_watchdog(start)
         && start.levels.iter().flatten().all(|device| device.agent == crate::fence_devices::WATCHDOG_AGENT)
@@ -208,7 +203,7 @@ impl Replica {
         (self.digest(), lineage, membership, fencings, fence_history, alarms, possible_doubles, untold)
     }
 
-    /// The state of a daemon that starts: what its disk held, and no host seen.
+    /// Creates the state of a starting daemon from its stored configuration. All hosts are unseen.
     pub fn new(cib: Cib, lineage: Lineage, hosts: &BTreeMap<HostId, String>) -> Replica {
         let records = hosts.iter().map(|(&host, uname)| (host, HostRecord::new(uname, HostState::Unseen)));
         Replica {
@@ -229,19 +224,18 @@ impl Replica {
         }
     }
 
-    /// The name of a host or a remote node; its number where it is not known.
+    /// Returns the name of a host or remote node, or its ID if the name is unknown.
     pub fn uname(&self, host: HostId) -> String {
         let name =
             self.hosts.get(&host).map(|record| record.uname.as_str()).or_else(|| self.remote_name(host));
         name.map_or_else(|| host.to_string(), str::to_owned)
     }
 
-    /// A host by its name.
     pub fn host_by_name(&self, uname: &str) -> Option<HostId> {
         self.hosts.iter().find(|(_, record)| record.uname == uname).map(|(&host, _)| host)
     }
 
-    /// What a copy carries beside the configuration, where these hosts speak for themselves.
+    /// Returns what a state copy carries besides the configuration. The `present` hosts report their own status in their hellos.
     pub fn shared(&self, present: &BTreeSet<HostId>) -> Shared {
         let absent = self.hosts.iter().filter(|(host, _)| !present.contains(host));
         Shared {
@@ -254,11 +248,11 @@ impl Replica {
         }
     }
 
-    /// Takes over a coordinator's copy. Hosts of the view keep what they said of themselves.
+    /// Installs the coordinator's state copy. The hosts of the view keep the status from their hellos.
     pub fn install(&mut self, cib: Cib, lineage: Lineage, shared: Shared) {
         self.configuration = Configuration::of(cib);
         self.lineage = lineage;
-        // A host that was removed meanwhile, or has not joined yet, is known to neither.
+        // Drop hosts that are in neither list: they were removed meanwhile, or have not joined yet.
         let known = |host: &HostId| shared.configured.contains_key(host) || shared.absent.contains_key(host);
         let has_greeted =
             |record: &HostRecord| matches!(record.state, HostState::Joining | HostState::Member);
@@ -272,8 +266,7 @@ impl Replica {
         self.seasoned = shared.seasoned;
     }
 
-    /// What a new view alone tells, before its members have spoken. Returns the hosts that are lost,
-    /// and the fencings that nobody carries out any more.
+    /// Applies a new view, before any hello. Returns the lost hosts, and the targets of the fencings that the view voids.
     pub fn enter_view(&mut self, view: &View) -> Vec<(HostId, Loss)> {
         let mut told = Vec::new();
         self.ring = view.ring.sequence;
@@ -283,8 +276,8 @@ impl Replica {
             let running =
                 matches!(record.state, HostState::Joining | HostState::Member | HostState::DaemonLost);
             if let Some(&incarnation) = view.members.get(&host) {
-                // Whatever was known of it is over: should it be lost before it has greeted here, it may already have
-                // been given something to run by those whom it did greet.
+                // Its earlier state is void. Even if it is lost before its hello arrives here, members that got the hello may
+                // have started something on it.
                 if !matches!(record.state, HostState::Joining | HostState::Member) {
                     record.state = HostState::Joining;
                 }
@@ -292,7 +285,7 @@ impl Replica {
                 continue;
             }
             if !view.hosts.contains(&host) {
-                // One that is on its way back to the ring has not left it.
+                // A host that is expected back, and was not in the previous ring, has not left it.
                 let awaited = record.state == HostState::DaemonLost && !were_in_ring.contains(&host);
                 if running && !awaited {
                     let cause = "lost from the view".to_string();
@@ -300,7 +293,7 @@ impl Replica {
                     record.state = HostState::Unclean { cause };
                 }
             } else if matches!(record.state, HostState::Joining | HostState::Member | HostState::Unseen) {
-                // At the start of a cluster a daemon that is not there yet is no loss.
+                // While the cluster starts, a daemon that has not joined yet is no loss.
                 if record.state != HostState::Unseen {
                     told.push((host, Loss::Daemon));
                 }
@@ -311,12 +304,13 @@ impl Replica {
             format!("{} left while it did it", replica.uname(start.by.host))
         };
         told.extend(self.void_fencings(|start| !view.contains(start.by), left));
-        // A watchdog ends only a host that stays away: one that is back may have been fed all the time.
+        // A watchdog fences only a host that stays away. One that is back may have fed it all the time.
         let back = |start: &FenceStart| view.members.contains_key(&start.target) && by_watchdog(start);
         told.extend(self.void_fencings(back, |_, start| {
             format!("{} came back before its watchdog's time had passed", start.target_uname)
         }));
-        // And only one that has no quorum: in another part it may have it.
+        // A watchdog also fences only a host without quorum. Unless this ring is a majority, the target may have quorum in
+        // another partition.
         let configured = self.configured.clone();
         let few = |start: &FenceStart| {
             let others =
@@ -332,8 +326,8 @@ impl Replica {
         told
     }
 
-    /// What the members of a view said of themselves. `synchronised` are at the coordinator's state already; one of
-    /// them (`knows`) also has what the others know of each.
+    /// Replaces the records of the view's members with their hellos. The hosts in `synchronised` already have the coordinator's
+    /// state. `knows` is set if this member is one of them: it then keeps its records of migrations to these hosts.
     pub fn greet(
         &mut self,
         hellos: &BTreeMap<MemberId, Hello>,
@@ -360,7 +354,7 @@ impl Replica {
         self.carry_arrivals(arrivals);
     }
 
-    /// Applies a change of the configuration, or refuses it; a refused change leaves the state untouched.
+    /// Applies a configuration change. A refused change leaves the state untouched.
     pub fn apply_change(&mut self, change: &Change) -> Result<(), Refusal> {
         if change.base_digest != self.digest() {
             return Err(Refusal::Stale);
@@ -383,12 +377,13 @@ impl Replica {
         Ok(())
     }
 
-    /// A host joins: it has run nothing here, or is here and says so itself. Or it is removed, with its status.
+    /// Adds or removes a configured host. A new host has run nothing in this cluster, or is present and reports its own status. A
+    /// removed host loses its record, unless it is present.
     fn change_hosts(&mut self, change: &HostChange) {
         change.apply(&mut self.configured);
         match change {
             HostChange::Join { host, uname } => match self.hosts.get_mut(host) {
-                // One that was never heard goes by its number so far.
+                // A host that has never sent a hello may be known only by its ID so far, and gets its name here.
                 Some(record) if record.is_present() && !record.boot_id.is_empty() => {}
                 Some(record) => record.uname.clone_from(uname),
                 None => {
@@ -404,7 +399,7 @@ impl Replica {
         }
     }
 
-    /// The engine of the bus told a daemon that knew of no host which ones are configured.
+    /// Sets the initial host list, as the bus reports it, for a daemon that knew no hosts.
     pub fn begin_with(&mut self, hosts: &BTreeMap<HostId, String>, cib: Cib) {
         self.configuration = Configuration::of(cib);
         self.configured.clone_from(hosts);
@@ -413,8 +408,8 @@ impl Replica {
         }
     }
 
-    /// Members of the view that have not greeted: their hosts are in the ring, and nobody knows what their daemons do.
-    /// Returns the fencings that nobody carries out any more.
+    /// Marks the hosts of silent members as `DaemonLost`: they are in the ring, but the state of their daemons is unknown.
+    /// Returns the targets of the fencings that those members were executing, which are void.
     pub fn go_without(&mut self, silent: &BTreeSet<HostId>) -> Vec<(HostId, Loss)> {
         for &host in silent {
             let uname = self.configured.get(&host).cloned().unwrap_or_else(|| host.to_string());
@@ -428,13 +423,13 @@ impl Replica {
         )
     }
 
-    /// Whether a result is new: results are numbered by their host's executor and count once.
+    /// Whether a result has not been recorded yet. Each host's executor numbers its results, so that they count once.
     pub fn is_new_result(&self, host: HostId, result: &OperationResult) -> bool {
         self.hosts.get(&host).is_some_and(|record| result.sequence > record.status.results_through)
     }
 
-    /// Records that a host is off. A newer run of its daemon than the one that is meant is not touched, whether it is here
-    /// or lost again: it may run what was started since.
+    /// Records that a host is off, and returns whether the proof applies. It applies only to the incarnation `meant`. A newer
+    /// one, whether present or lost again, may run resources that were started since.
     pub fn proven_off(&mut self, target: HostId, meant: Option<Incarnation>, proof: ProofLevel) -> bool {
         let migrations = self.migrations_from(target);
         if self.hosts.get(&target).is_some_and(|record| record.incarnation == meant) {
@@ -451,7 +446,7 @@ impl Replica {
         true
     }
 
-    /// Operations that were ordered on hosts whose answers can still come, and have not ended.
+    /// Returns the pending one-time operations on hosts that can still report a result.
     pub fn awaited_orders(&self, has_quorum: bool) -> impl Iterator<Item = &Execute> {
         let answering = |record: &&HostRecord| matches!(record.state, HostState::Member | HostState::Joining);
         let orders = self.hosts.values().filter(answering).flat_map(|record| record.status.orders());

@@ -1,9 +1,9 @@
-//! From what is known of hosts to the `<status>` section, attribute for attribute as Pacemaker writes it.
+//! Writes the `<status>` section from the host records, with the same attributes as Pacemaker.
 //!
-//! A host whose daemon is lost, or that joins, must be left alone: nothing is probed, started, stopped or moved there,
-//! and what it runs counts as running. Pacemaker has no such state. It is written as a node that is still joining
-//! (`join="pending"`, so nothing is run on it) and that is in maintenance (a transient attribute, so what it runs is
-//! not moved away); `crm_simulate` of Pacemaker 3.0 plans nothing for such a node.
+//! A host that is joining or has lost its daemon must be left alone: nothing is probed, started, stopped or moved there, and its
+//! resources count as running. Pacemaker has no such state. The host is written as still joining (`join="pending"`, so no
+//! operation runs on it) and as in maintenance (a transient attribute, so its resources are not moved away). `crm_simulate` of
+//! Pacemaker 3.0 plans nothing for such a node.
 
 mod absences;
 mod operation;
@@ -23,34 +23,30 @@ use self::operation::Operation;
 pub(crate) use self::remote::write_remotes;
 use crate::replica::HostState;
 
-/// So many attributes and bytes of text an element of the section has, about.
+/// The typical number of attributes and bytes of text of an element in this section, for reserving memory.
 const ATTRIBUTES_USUAL: usize = 12;
 const TEXT_BYTES_USUAL: usize = 200;
 
-/// What `crm-debug-origin` says.
+/// The value of `crm-debug-origin`.
 const ORIGIN: &str = "hafen";
 
-/// A host as the status section shows it.
+/// The data from which a host's `node_state` is written.
 #[derive(Debug, Clone, Copy)]
 pub struct HostSnapshot<'a> {
-    /// Its number.
     pub host: HostId,
-    /// Its name.
     pub uname: &'a str,
-    /// How it stands.
     pub host_state: &'a HostState,
-    /// What runs and ran there.
     pub status: &'a HostStatus,
 }
 
-/// How a node state describes a host's place in the cluster.
+/// The membership attributes of a host's `node_state`.
 struct Place {
     in_ccm: &'static str,
     crmd: &'static str,
     join: &'static str,
     expected: &'static str,
     left_alone: bool,
-    /// What was on record still means something.
+    /// Whether the host's history and transient attributes are still valid.
     has_history: bool,
 }
 
@@ -70,8 +66,8 @@ pub fn write<'a>(cib: &mut Cib, hosts: impl IntoIterator<Item = HostSnapshot<'a>
     }
 }
 
-/// Makes the status section new, with nothing in it but what no host tells: the state of tickets. It is kept with the
-/// configuration, so it survives a start of the whole cluster, which Pacemaker's does not.
+/// Empties the status section, except for the state of tickets, which comes from no host. That state is stored with the
+/// configuration, so unlike in Pacemaker it survives a restart of the whole cluster.
 pub(crate) fn cleared(cib: &mut Cib) -> NodeId {
     let old = cib.status().map(|status| status.node());
     let tickets = cib.status().and_then(|status| status.child("tickets"));
@@ -86,10 +82,10 @@ pub(crate) fn cleared(cib: &mut Cib) -> NodeId {
     status
 }
 
-/// A host that was not seen since the cluster started has no state: `startup-fencing` decides about it.
+/// Maps a host's state to its membership attributes. An unseen host gets no `node_state`, so `startup-fencing` decides about it.
 ///
-/// A host that is left alone is joining. Without fencing a host that is no full member counts as running nothing, and what
-/// it still runs would start elsewhere: there it is a member in maintenance.
+/// A host that is left alone is written as joining. Without fencing it is written as a member in maintenance instead, because the
+/// scheduler would take a joining host for empty, and start its resources elsewhere.
 fn place_of(host_state: &HostState, fences: bool) -> Option<Place> {
     let place = |in_ccm, crmd, join, expected| Place {
         in_ccm,
@@ -113,12 +109,12 @@ fn place_of(host_state: &HostState, fences: bool) -> Option<Place> {
     }
 }
 
-/// Resources and the names of the hosts that they migrate to, as far as their sources' records tell.
+/// The migrations in their sources' records, as pairs of resource and target name.
 type Departures = BTreeSet<(String, String)>;
 
 fn departures(hosts: &[HostSnapshot<'_>]) -> Departures {
     let mut told = Departures::new();
-    // A source that is away has told nothing since: what it sent off may have arrived.
+    // Skip lost sources. Their records are stale, and the resource may have arrived since.
     let is_here = |host: &&HostSnapshot<'_>| {
         place_of(host.host_state, true).is_some_and(|place| place.has_history && place.in_ccm == "true")
     };
@@ -140,9 +136,8 @@ fn departures(hosts: &[HostSnapshot<'_>]) -> Departures {
     told
 }
 
-/// What the source of a migration would have told, had its record not gone with it: whether the resource arrived is
-/// not known. Where an agent can be asked the history is left out, so that it is asked; elsewhere the resource counts
-/// as there.
+/// Writes a resource that may have migrated to this host, when the source's record of the migration is missing. If the resource
+/// can be probed here, its history is left out to cause that probe. Otherwise it is written as started.
 fn write_unknown_arrival(
     document: &mut Document,
     operation: &Operation,
@@ -151,7 +146,7 @@ fn write_unknown_arrival(
     order: &Execute,
     uname: &str,
 ) {
-    // What was deleted meanwhile is not probed, but stopped.
+    // A resource that was deleted meanwhile would not be probed. Write it as started, so that it is stopped.
     let id = order.resource.split(':').next().unwrap_or_default();
     let is_configured = [id, &order.resource].iter().any(|id| document.by_id(id).is_some());
     if is_configured && !place.left_alone && place.in_ccm == "true" {
@@ -190,7 +185,8 @@ fn write_host(
         attributes.insert(LEFT_ALONE.to_owned(), "true".to_owned());
     }
     if place.left_alone || matches!(snapshot.host_state, HostState::Unclean { .. }) {
-        // It cannot leave in good order yet, or did not come to it: what it runs would be taken for left behind on purpose.
+        // The host cannot shut down cleanly yet, or was lost before it did. With this attribute, its resources would count as
+        // left behind on purpose.
         attributes.remove("shutdown");
     }
     write_attributes(document, state, &id, &attributes);
@@ -268,7 +264,7 @@ pub(crate) fn set_attribute(document: &mut Document, state: NodeId, name: &str, 
     }
 }
 
-/// What is no character of an XML id becomes a dot.
+/// Replaces the characters that are invalid in an XML ID with dots.
 fn as_id(name: &str) -> String {
     let fits = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.' | ':');
     name.chars().map(|c| if fits(c) { c } else { '.' }).collect()
@@ -307,7 +303,7 @@ fn write_history(
         false => operation::pending_of(resource, history, uname),
     };
     for (id, record) in &history.operations {
-        // What is being done takes the place of what was done before.
+        // A pending operation replaces the record with the same ID.
         if !pending.contains_key(id) {
             operation::write(document, operation, element, id, record);
         }

@@ -1,12 +1,13 @@
-//! The log of changes and its recovery, as storage effects that a shell carries out.
+//! Stores the configuration as snapshots and a log of changes. It emits storage effects, which a shell executes. A change may be
+//! acknowledged only once it is durable, or a power cut would lose it.
 //!
-//! A *generation* is a snapshot `cib-N.snapshot` and the changes since, `log-N`. A snapshot is written under another
-//! name, synced, renamed, and the directory synced, before anything counts as stored in its generation; the generation
-//! before it stays until the next one is complete. Appends that come while a sync is under way share the next one.
-//! Recovery takes the newest snapshot that can be read and the part of the log that is as it was written.
+//! A *generation* is a snapshot `cib-N.snapshot` and the log of later changes, `log-N`. A snapshot is written under another name,
+//! synced and renamed, and the directory is synced, before anything in its generation counts as stored. The previous generation
+//! stays until the next one is complete. Appends that arrive during a sync share the next one. Recovery uses the newest readable
+//! snapshot and the intact part of the log.
 //!
-//! When the disk fails, the store puts out nothing until [`RETRY_MS`] have passed, then tries to write a fresh
-//! snapshot of the state as it is by then, again and again until one succeeds.
+//! When the disk fails, the store emits nothing for [`RETRY_MS`]. It then writes a fresh snapshot of the current state, and
+//! retries until one succeeds.
 
 mod format;
 mod records;
@@ -31,59 +32,57 @@ pub use recovery::Recovered;
 pub const LOG_RECORDS_MAXIMUM: usize = 256;
 /// A log longer than this, and longer than its snapshot, is replaced by a snapshot.
 pub const LOG_BYTES_MAXIMUM: usize = 1 << 20;
-/// The store keeps the newest of the states that lost a merge, so many of them.
+/// Limit of the kept states that lost a merge. The oldest are removed first.
 pub const CONFLICTS_MAXIMUM: usize = 16;
-/// How long a disk that failed is left alone before it is tried again.
+/// Pause before a failed disk is retried, in milliseconds.
 pub const RETRY_MS: u64 = 5_000;
 
-/// What the store keeps: a state that patchsets change.
+/// A state that the store can persist, and that patchsets change.
 pub trait StoredState: Clone {
-    /// Reads a state from its XML.
+    /// Parses a state from its XML.
     ///
     /// # Errors
-    /// What is wrong with the text.
+    /// Fails if the text is not a valid state.
     fn parse(xml: &str) -> Result<Self, String>;
-    /// The state as XML.
     fn to_xml(&self) -> String;
-    /// The digest of the state.
     fn digest(&self) -> String;
     /// Applies a patchset.
     ///
     /// # Errors
-    /// Why it does not apply; the state may then be half changed.
+    /// Fails if the patchset does not apply. The state may then be partly changed.
     fn apply(&mut self, patchset: &str) -> Result<(), String>;
 }
 
-/// A point in the sequence of what was given to the store: everything up to it is on disk when
-/// [`Store::durable_through`] has reached it.
+/// A position in the sequence of writes to the store. Everything up to it is on disk once [`Store::durable_through`] has reached
+/// it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct Ticket(u64);
 
-/// What the end of an effect brought.
+/// The consequence of a completed effect.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Progress {
-    /// Everything up to here is on disk. After a failure this means that the disk takes writes again.
+    /// Everything up to this ticket is on disk. After a failure, this means that the disk is writable again.
     Durable(Ticket),
-    /// The disk does not take what it is given.
+    /// A write has failed, for this reason.
     Failed(String),
 }
 
-/// Whether the disk takes writes.
+/// Whether the disk is writable.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Health {
     Healthy,
-    /// Nothing is put out before that time.
+    /// No effect is emitted before `retry_at`.
     Failed {
         reason: String,
         retry_at: u64,
     },
-    /// A fresh snapshot is on its way.
+    /// A fresh snapshot is being written.
     Retrying {
         reason: String,
     },
 }
 
-/// What it means that an effect has succeeded.
+/// The update to the store's state when an effect succeeds.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Meaning {
     Nothing,
@@ -103,15 +102,15 @@ pub struct Store {
     fencings: Vec<FenceEntry>,
     clean_hosts: BTreeSet<HostId>,
     generation: u64,
-    /// The newest generation that is known to be on disk as a whole.
+    /// The newest generation that is known to be completely on disk.
     complete: Option<u64>,
-    /// The generation before the one that is being written: it stays, should that one become unreadable.
+    /// The generation that stays as a fallback when the next one is written, in case that one becomes unreadable.
     kept: Option<u64>,
     snapshot_bytes: usize,
     log_records: usize,
     log_bytes: usize,
     chain: Chain,
-    /// Records that wait for the sync under way to end.
+    /// Encoded records that wait for the current sync to end.
     gathered: Vec<u8>,
     /// Names of files that may exist.
     files: BTreeSet<String>,
@@ -125,10 +124,10 @@ pub struct Store {
 }
 
 impl Store {
-    /// Reads what is there, and begins a new generation with it.
+    /// Recovers the state from the stored files, and begins a new generation with it.
     ///
     /// # Errors
-    /// When the initial state is needed and cannot be made.
+    /// Fails if no snapshot is readable, and `initial` fails.
     pub fn recover<S: StoredState>(
         files: &StoredFiles,
         initial: impl FnOnce() -> Result<S, String>,
@@ -166,7 +165,7 @@ impl Store {
         Ok((store, recovered))
     }
 
-    /// Stores a change; `after` is the state that it leads to.
+    /// Stores a change. `after` is the resulting state.
     pub fn append_change<S: StoredState>(&mut self, change: ChangeRecord, after: &S) -> Ticket {
         self.lineage = change.lineage;
         if let (Some(hosts), Some(change)) = (&mut self.hosts, &change.hosts) {
@@ -175,14 +174,14 @@ impl Store {
         self.append(&Record::Change(change), after)
     }
 
-    /// Stores the promise not to follow a lower term; `state` is the state as it is.
+    /// Stores the promise not to follow a lower term. `state` is the current state.
     pub fn append_promise<S: StoredState>(&mut self, term: u64, state: &S) -> Ticket {
         self.promised_term = self.promised_term.max(term);
         self.append(&Record::Promise { term }, state)
     }
 
-    /// Stores a state that was taken over as a whole, with the configured hosts that belong to it. A promise is never taken back,
-    /// and whoever has changes of a term follows none before it: else what comes after them would lose against them.
+    /// Stores a full state copy with its configured hosts. The promised term never decreases, and is raised to the copy's term.
+    /// Otherwise later changes of a lower term would lose against the copy's.
     pub fn install_copy<S: StoredState>(
         &mut self,
         state: &S,
@@ -200,8 +199,8 @@ impl Store {
         ticket
     }
 
-    /// Keeps a state that lost a merge as `cib-conflict-NUMBER-LABEL.xml` (of the label only letters, digits and `-`),
-    /// and removes the oldest beyond [`CONFLICTS_MAXIMUM`]. Says the file's name; a disk that has failed keeps nothing.
+    /// Saves a state that lost a merge as `cib-conflict-NUMBER-LABEL.xml`, and removes the oldest beyond [`CONFLICTS_MAXIMUM`].
+    /// Only letters, digits and `-` of the label are used. Returns the file name, or `None` if the disk has failed.
     pub fn keep_conflict(&mut self, label: &str, xml: &str) -> Option<String> {
         if self.is_failed() {
             return None;
@@ -230,8 +229,8 @@ impl Store {
         Some(file)
     }
 
-    /// The next effect to carry out, with its token. Records that were gathered since the last one go out together, in one append and
-    /// one sync. Effects must be carried out in this order.
+    /// Returns the next effect with its token. Effects must be executed in this order. Records that were batched since the last
+    /// one share one append and one sync.
     pub fn poll_effect(&mut self) -> Option<(u64, StorageEffect)> {
         if self.queued.is_empty() && self.in_flight.is_empty() {
             self.flush();
@@ -242,7 +241,7 @@ impl Store {
         Some((self.next_token, effect))
     }
 
-    /// Takes the end of an effect. Tokens that the store does not know are passed over.
+    /// Handles the result of an effect. Unknown tokens are ignored.
     pub fn completed(&mut self, now: Now, token: u64, result: Result<(), StorageError>) -> Option<Progress> {
         let at = self.in_flight.iter().position(|(known, _)| *known == token)?;
         let (_, meaning) = self.in_flight.remove(at)?;
@@ -253,7 +252,7 @@ impl Store {
         }
     }
 
-    /// Tries a disk that has failed again, when its time has come. `state` is the state as it is.
+    /// Retries a failed disk when that is due. `state` is the current state.
     pub fn handle_timeout<S: StoredState>(&mut self, now: Now, state: &S) {
         let Health::Failed { reason, retry_at } = &self.health else { return };
         if now.monotonic_ms < *retry_at || !self.in_flight.is_empty() {
@@ -261,7 +260,7 @@ impl Store {
         }
         self.health = Health::Retrying { reason: reason.clone() };
         let kept = self.kept;
-        // A daemon before this one may have been killed before the name of its snapshot was on disk.
+        // An earlier daemon may have been killed before its snapshot's directory entry was on disk.
         self.put(StorageEffect::SyncDirectory);
         for file in self.files_except(|generation| Some(generation) == kept) {
             self.put_removal(file);
@@ -269,7 +268,7 @@ impl Store {
         self.begin_generation(state);
     }
 
-    /// When [`Store::handle_timeout`] is wanted, on the monotonic clock.
+    /// Returns when to call [`Store::handle_timeout`], on the monotonic clock.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<u64> {
         match &self.health {
@@ -278,31 +277,31 @@ impl Store {
         }
     }
 
-    /// The highest term that was promised, on disk or on its way there.
+    /// The highest promised term, which may not be on disk yet.
     #[must_use]
     pub fn promised_term(&self) -> u64 {
         self.promised_term
     }
 
-    /// Up to here everything is on disk.
+    /// The ticket up to which everything is on disk.
     #[must_use]
     pub fn durable_through(&self) -> Ticket {
         self.durable
     }
 
-    /// The ticket of what was given to the store last.
+    /// The ticket of the latest write.
     #[must_use]
     pub fn last_ticket(&self) -> Ticket {
         self.given
     }
 
-    /// Whether everything that was given to the store is on disk.
+    /// Whether all writes are on disk.
     #[must_use]
     pub fn is_durable(&self) -> bool {
         self.durable == self.given
     }
 
-    /// Why the disk counts as failed, if it does. It does until a retry has succeeded.
+    /// Returns the disk's error, from a failure until a retry has succeeded.
     #[must_use]
     pub fn failure(&self) -> Option<&str> {
         match &self.health {
@@ -332,7 +331,7 @@ impl Store {
         ticket
     }
 
-    /// Queues the gathered records and a sync, which covers everything given so far.
+    /// Queues the batched records and a sync, which covers all writes so far.
     fn flush(&mut self) {
         let given = self.given;
         self.flush_as(Meaning::Durable(given));
@@ -348,10 +347,10 @@ impl Store {
         self.queued.push_back((StorageEffect::Sync { file }, meaning));
     }
 
-    /// Queues a snapshot of the state and an empty log; everything given so far is durable with it.
+    /// Queues a snapshot of the state and an empty log. They make all writes so far durable.
     fn begin_generation<S: StoredState>(&mut self, state: &S) {
-        // The records gathered before are in the state. They still go to the old log, so that it leads to the new
-        // snapshot, should that one ever become unreadable.
+        // The batched records are already in the state. They still go to the old log, so that it leads to the new snapshot's
+        // state in case that snapshot becomes unreadable.
         self.flush_as(Meaning::Nothing);
         self.generation += 1;
         let generation = self.generation;
@@ -393,7 +392,7 @@ impl Store {
         }
     }
 
-    /// The files of all generations but one, and what is left over of that one's making.
+    /// Returns the snapshots and logs of the generations that `kept` rejects, and the temporary files of all but the current one.
     fn files_except(&self, kept: impl Fn(u64) -> bool) -> Vec<String> {
         let unwanted = |name: &&String| match FileKind::of(name) {
             Some(FileKind::Snapshot(generation) | FileKind::Log(generation)) => !kept(generation),
@@ -431,8 +430,8 @@ impl Store {
         }
     }
 
-    /// Forgets what was queued: the next snapshot holds it all. What is in flight counts for nothing any more, because
-    /// a sync that succeeds after a write that failed proves nothing.
+    /// Marks the disk as failed, and drops the queued effects, since the next snapshot contains their data. Effects in flight are
+    /// ignored, because a successful sync after a failed write proves nothing.
     fn fail(&mut self, now: Now, error: &StorageError) -> Progress {
         let reason = match error {
             StorageError::Full => "no space left on the disk".to_owned(),

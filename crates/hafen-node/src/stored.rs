@@ -1,4 +1,4 @@
-//! The configuration as the store keeps it.
+//! Implements `StoredState` for the CIB, so that the store can persist it.
 
 use hafen_cib::{Cib, Patchset};
 

@@ -1,7 +1,8 @@
-//! The check that every operation passes before it runs.
+//! The admission check that every operation passes before it runs. It refuses to bring up a copy while other sites may hold as
+//! many as the resource's limit allows, so a wrong plan cannot run a resource twice.
 //!
-//! All members of a cluster run it at the same place of the total order, and must reach the same verdict. So it takes nothing but
-//! its arguments. In particular it does not know quorum, which each member learns at another time.
+//! All members run the check at the same position in the total order, and must reach the same verdict. It therefore depends only
+//! on its arguments. In particular it does not know quorum, which each member learns at a different time.
 
 use std::ops::Deref;
 
@@ -10,48 +11,45 @@ use crate::{Act, Claim, Claims, Operation, Role};
 /// How far a site's claims can be trusted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Standing {
-    /// Every operation that it has begun is in its claims.
+    /// Every operation that the site has begun is in its claims.
     Known,
-    /// It was out of reach, and may have begun anything.
+    /// The site was unreachable, and may have begun anything.
     Lost,
-    /// It runs nothing: it is fenced, or has left without a raised claim.
+    /// The site runs nothing: it is fenced, or has left without a raised claim.
     Off,
 }
 
 /// A host or a remote node.
 #[derive(Debug, Clone, Copy)]
 pub struct Site<'a, Id> {
-    /// Its name or number.
     pub id: Id,
-    /// Its claims.
     pub claims: &'a Claims,
-    /// How far they can be trusted.
+    /// How far the claims can be trusted.
     pub standing: Standing,
-    /// Whether the resource is probed there. If the user has turned that off, [`Claim::Unknown`] is no obstacle.
+    /// Whether the resource is probed on this site. If the user has turned that off, [`Claim::Unknown`] is no obstacle.
     pub is_probed: bool,
 }
 
 /// How lost sites count for a start or a promote.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LostSites {
-    /// They may have everything.
+    /// Lost sites may run anything.
     MayHaveAll,
-    /// They have what their claims say: they could start nothing else without fencing this site first.
+    /// Lost sites run only what they have claims for: they could start nothing else without fencing this site first.
     AsLastKnown,
-    /// They have nothing: the user has turned fencing off, for the cluster or for this resource.
+    /// Lost sites run nothing: the user has turned fencing off, for the cluster or for this resource.
     Ignored,
 }
 
-/// What the configuration allows for one operation.
+/// The limits that the configuration sets for one operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rule {
-    /// The number of copies that may have the role at once. `None`: any, as for an anonymous clone or a fence device.
+    /// The number of copies that may have the role at once. `None` means no limit, as for an anonymous clone or a fence device.
     pub limit: Option<usize>,
     /// Other resources that count against the same limit: the instances of a unique clone.
     pub siblings: Vec<String>,
-    /// The UUID of the VM. Any resource that stands for it counts.
+    /// The UUID of the VM. Every resource with this UUID counts against the limit.
     pub identity: Option<String>,
-    /// How lost sites count.
     pub lost: LostSites,
 }
 
@@ -64,20 +62,18 @@ impl Rule {
 /// A site that may have the resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Obstacle<Id> {
-    /// The site.
     pub site: Id,
-    /// The resource's name there.
+    /// The resource's name on that site.
     pub resource: String,
-    /// Its claim. `None`: the site is lost.
+    /// The site's claim, or `None` if the site is an obstacle because it is lost.
     pub claim: Option<Claim>,
 }
 
 /// An operation that must not run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refusal<T, Id> {
-    /// The operation.
     pub operation: T,
-    /// The sites that are in its way. There is at least one.
+    /// The sites that block the operation. There is at least one.
     pub obstacles: Vec<Obstacle<Id>>,
 }
 
@@ -91,12 +87,11 @@ pub struct Permit<T>(pub(crate) T);
 pub struct Admitted<T>(pub(crate) T);
 
 impl<T: Operation> Admitted<T> {
-    /// Admits an operation that brings nothing up. Its result clears no claim.
+    /// Admits an operation that brings nothing up, and returns `None` for any other. Its result clears no claim.
     pub fn without_claim(operation: T) -> Option<Admitted<T>> {
         matches!(operation.act(), None | Some(Act::Check)).then_some(Admitted(operation))
     }
 
-    /// The operation.
     pub fn into_inner(self) -> T {
         self.0
     }
@@ -110,10 +105,10 @@ impl<T> Deref for Admitted<T> {
     }
 }
 
-/// Checks an operation for the site `at`.
+/// Checks whether an operation may run on the site `at`.
 ///
 /// # Errors
-/// When the sites that may have the resource already use up its limit.
+/// Refuses the operation if the sites that may have the resource already use up its limit.
 pub fn admit<'a, T: Operation, Id: PartialEq + Copy>(
     operation: T,
     at: Id,
@@ -127,7 +122,7 @@ pub fn admit<'a, T: Operation, Id: PartialEq + Copy>(
     let mut obstacles = Vec::new();
     for site in sites.into_iter().filter(|site| site.standing != Standing::Off) {
         if site.id == at && act == Act::Resume && site.claims.claim(resource, Role::Started) == Claim::Clear {
-            // There is no copy that it could resume.
+            // The site has no copy to resume.
             return Ok(Permit(operation));
         }
         obstacles.extend(obstacles_on(&site, site.id == at, resource, act, rule));

@@ -24,15 +24,15 @@ pub enum Role {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Claim {
-    /// Evidence shows that it does not.
+    /// Evidence shows that the site does not have it.
     Clear,
-    /// It was not probed.
+    /// The resource was not probed on the site.
     Unknown,
     /// A migration may have delivered a copy.
     Incoming,
     /// A probe or a stop failed.
     Possible,
-    /// It was started or found there, and no evidence of its end has followed.
+    /// The resource was started or found on the site, and there is no evidence that it has stopped since.
     Held,
 }
 
@@ -59,7 +59,7 @@ pub enum Evidence {
     Promoted,
     /// A probe or a stop failed, so anything may be there.
     Inconclusive,
-    /// A probe found that the agent cannot work on this site. That says nothing about a copy that was started earlier.
+    /// A probe found that the agent cannot work on this site. That proves nothing about a copy that was started earlier.
     NotInstalled,
 }
 
@@ -131,7 +131,7 @@ impl Claims {
         self.position(operation).is_some_and(|at| self.in_flight[operation.resource()][at].is_stale)
     }
 
-    /// Whether nothing at all is recorded.
+    /// Whether no claim, operation or UUID is recorded.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         *self == Claims::default()
@@ -154,7 +154,8 @@ impl Claims {
         Admitted(permit.0)
     }
 
-    /// Admits an operation again that was granted earlier, for an executor that has lost it.
+    /// Admits an already granted operation again, for an executor that has lost it. Returns `None` if the operation needs a claim
+    /// and is not in flight.
     pub fn readmit<T: Operation>(&self, operation: T) -> Option<Admitted<T>> {
         if self.position(&operation).is_some() {
             return Some(Admitted(operation));
@@ -169,7 +170,7 @@ impl Claims {
         self.in_flight.entry(operation.resource().to_owned()).or_default().push(entry);
     }
 
-    /// Takes back an operation whose agent never ran.
+    /// Withdraws an operation whose agent never ran.
     pub fn withdraw(&mut self, operation: &impl Operation) {
         self.take(operation);
     }
@@ -204,7 +205,8 @@ impl Claims {
         }
     }
 
-    /// Records that a migration may deliver a copy here. Results of operations that were ordered earlier no longer clear the claim.
+    /// Records that a migration may deliver a copy here. Results of operations that were ordered earlier then cannot clear the
+    /// claim.
     pub fn expect(&mut self, resource: &str) {
         self.raise(resource, Role::Started, Claim::Incoming);
         for entry in self.in_flight.get_mut(resource).into_iter().flatten() {
@@ -221,7 +223,8 @@ impl Claims {
         }
     }
 
-    /// Forgets all such evidence. Operations in flight will report no result, so they count as having taken effect.
+    /// Like [`Claims::doubt`], for all resources. Operations in flight will report no result, so they count as having taken
+    /// effect.
     pub fn doubt_all(&mut self) {
         for (resource, entries) in std::mem::take(&mut self.in_flight) {
             entries.into_iter().for_each(|entry| self.keep_claim(&resource, entry.act));
@@ -230,14 +233,14 @@ impl Claims {
         self.promoted.retain(|_, claim| claim.is_raised());
     }
 
-    /// Drops resources that the cluster no longer knows. One that is configured again is unknown, not clear.
+    /// Drops the resources that the cluster does not know. If one is configured again, its claim is unknown, not clear.
     pub fn retain(&mut self, is_known: impl Fn(&str) -> bool) {
         self.started.retain(|resource, _| is_known(resource));
         self.promoted.retain(|resource, _| is_known(resource));
         self.identities.retain(|resource, _| is_known(resource));
     }
 
-    /// The resources here that stand for the VM with this UUID.
+    /// Returns the resources on this site whose VM has this UUID.
     pub(crate) fn names_of<'a>(&'a self, uuid: &'a str) -> impl Iterator<Item = &'a str> {
         self.identities.iter().filter(move |(_, known)| *known == uuid).map(|(name, _)| name.as_str())
     }

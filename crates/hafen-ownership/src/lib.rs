@@ -17,9 +17,9 @@ pub use claims::{Claim, Claims, Evidence, Role};
 pub trait Operation {
     /// The resource's name on its site.
     fn resource(&self) -> &str;
-    /// A name that no other operation has.
+    /// An ID that is unique among all operations.
     fn id(&self) -> &str;
-    /// Its effect on ownership. `None`: it has none, and its result can only raise a claim.
+    /// The operation's effect on ownership. With `None` it has no effect, and its result can only raise a claim.
     fn act(&self) -> Option<Act>;
 }
 

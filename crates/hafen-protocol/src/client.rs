@@ -1,4 +1,4 @@
-//! What clients ask a daemon, and what it answers: JSON, a line each, on the daemon's Unix socket.
+//! Requests and replies between clients and the daemon: one line of JSON each, on the daemon's Unix socket.
 
 mod advice;
 mod devices;
@@ -25,183 +25,164 @@ pub use report::{
 pub use rights::{NodeRight, Required, UserRight};
 pub use state::ResourceState;
 
-/// A request with the client's number for it; the answer carries the same number.
+/// A request or reply with a number. A reply has the number of its request.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Numbered<T> {
     /// Chosen by the client.
     pub number: u64,
-    /// The request or the answer.
     pub body: T,
 }
 
-/// What a client may ask.
+/// A client's request to the daemon.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "request")]
 pub enum Request {
-    /// The state of the cluster.
+    /// Gets the status of the cluster.
     Status,
-    /// The CIB as XML.
+    /// Gets the CIB as XML.
     Cib {
-        /// With the status section; else only the configuration.
+        /// Whether to include the status section.
         status: bool,
     },
-    /// Changes of the configuration, all or none of them.
+    /// Changes the configuration. Either all edits are applied or none.
     Change {
-        /// In this order.
+        /// Applied in this order.
         edits: Vec<Edit>,
-        /// Go on without quorum.
+        /// Whether to apply the change even without quorum.
         without_quorum: bool,
-        /// Who asks, for the record: `USER: PROGRAM`.
+        /// The requester, for the record: `USER: PROGRAM`.
         origin: String,
-        /// When, as `ctime` writes it where the client is: the CIB's `cib-last-written`.
+        /// The value for the CIB's `cib-last-written`: the client's local time in the format of `ctime`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         written: Option<String>,
     },
-    /// Forget a resource's failures and history, so that it is looked at afresh.
+    /// Erases a resource's failures and history, so that it is probed again.
     Cleanup {
-        /// Which resource.
         resource: String,
-        /// On one host, or on all.
+        /// `None` means all hosts.
         host: Option<String>,
-        /// Only failures, and the history only where there are such; nothing: all of it.
+        /// Erases only these failures, and the history only on hosts that have one. `None` erases everything.
         #[serde(default)]
         failures: Option<FailuresOf>,
     },
-    /// Takes it as a failure of a resource on a host, as if its agent had found that out (`crm_resource --fail`).
+    /// Records a failure of a resource on a host, as if its agent had reported it (`crm_resource --fail`).
     Fail {
-        /// Which resource, by its name in the host's history.
+        /// The resource's name in the host's history.
         resource: String,
-        /// Where.
         host: String,
     },
-    /// Answer when nothing is left to do.
+    /// Waits until the cluster has nothing left to do.
     Settled,
-    /// Stop this host's resources and leave the cluster.
+    /// Stops this host's resources and leaves the cluster.
     Shutdown,
-    /// Fence a host now.
+    /// Fences a host immediately.
     Fence {
-        /// Its name.
         host: String,
         /// `reboot` or `off`.
         action: String,
-        /// Who asks.
+        /// The requester, for the record.
         origin: String,
     },
-    /// Vouch that a host is off.
+    /// An operator confirms that a host is off.
     ConfirmOff {
-        /// Its name.
         host: String,
-        /// Who vouches.
+        /// The operator, for the record.
         origin: String,
     },
-    /// A human vouches that a host is off and stays off, so that a cluster that waits for it goes on without it.
+    /// An operator confirms that a host is off and stays off, so that the cluster stops waiting for it.
     ProceedWithout {
-        /// Its name.
         host: String,
-        /// Who vouches.
+        /// The operator, for the record.
         origin: String,
     },
-    /// Takes from the status what somebody has seen to: alarms of resources that ran twice, fencings that have ended.
+    /// Removes from the status what an operator has dealt with: alarms about resources that ran twice, and finished fencings.
     Acknowledge {
-        /// The resource whose alarms are meant; `*`: those of all.
+        /// The resource whose alarms are acknowledged, or `*` for all.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         alarms_of: Option<String>,
-        /// The host whose ended fencings are forgotten; `*`: those of all.
+        /// The host whose finished fencings are erased, or `*` for all.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         fencings_of: Option<String>,
-        /// Who has.
+        /// The operator, for the record.
         origin: String,
     },
-    /// The fencings on record, the oldest first; `Reply::FenceHistory`.
+    /// Gets the recorded fencings, as `Reply::FenceHistory`.
     FenceHistory {
-        /// Only those of this host.
+        /// Limits the reply to the fencings of this host.
         host: Option<String>,
     },
     /// Changes a transient attribute, as attrd does.
     SetAttribute {
-        /// Whose; nothing: this host's.
+        /// `None` means this host.
         host: Option<String>,
-        /// Its name.
         name: String,
-        /// The new value (`value++` and `value+=2` add to a number); nothing: it is deleted.
+        /// The new value (`value++` and `value+=2` add to a number). `None` deletes the attribute.
         value: Option<String>,
-        /// How long the new value waits for further changes of this attribute on all hosts, in milliseconds.
+        /// The dampening: how long the new value waits for further changes of this attribute on any host.
         dampen_ms: Option<u64>,
-        /// What of it is meant.
         #[serde(default)]
         mode: AttributeMode,
     },
-    /// The values of transient attributes; `Reply::Attributes`.
+    /// Gets the values of transient attributes, as `Reply::Attributes`.
     QueryAttribute {
-        /// The attribute; nothing: all of them.
+        /// `None` means all attributes.
         name: Option<String>,
-        /// Whose; nothing: all hosts'.
+        /// `None` means all hosts.
         host: Option<String>,
     },
-    /// The same as another user would ask it, with no more than that user's rights. Root and `hacluster` may name anybody, and the
-    /// web console those who are logged in. All others keep their own rights.
-    As {
-        /// The user's name.
-        user: String,
-        /// What that user asks.
-        body: Box<Request>,
-    },
-    /// Who answers; `Reply::Host`.
+    /// Makes a request on behalf of another user, with at most that user's rights. Root and `hacluster` may name any user, and
+    /// the web console any user who is logged in. All others keep their own rights.
+    As { user: String, body: Box<Request> },
+    /// Gets the identity of the daemon's host, as `Reply::Host`.
     WhoAmI,
-    /// Looks whether the fence devices would do their work, without harm; with `real` fences the host to see it.
-    /// Answered by the shell of the daemon; `Reply::FenceDrill`.
+    /// Checks the fence devices without fencing, or with `real` by fencing the host. The daemon's shell replies with
+    /// `Reply::FenceDrill`.
     FenceDrill {
-        /// Only for this target; nothing: for all hosts.
+        /// The target. `None` means all hosts.
         host: Option<String>,
-        /// Fence it.
+        /// Whether to really fence the target.
         real: bool,
     },
-    /// What the scheduler was given for a transition that this host's daemon planned; answered by the shell of the
-    /// daemon, `Reply::Xml`.
+    /// Gets the scheduler's input for a transition that this host's daemon planned. The daemon's shell replies with `Reply::Xml`.
     TransitionInput {
-        /// The transition's number, as its event told it. A daemon counts from its start.
+        /// The transition's number, as in its event. The count begins again when the daemon restarts.
         number: u64,
     },
-    /// The changes of the configuration that this host's daemon has on record, the oldest first; answered by the shell of the
-    /// daemon, `Reply::Changes`.
+    /// Gets the configuration changes that this host's daemon has recorded. The daemon's shell replies with `Reply::Changes`.
     Changes,
-    /// Begins to use a console of a machine; answered by the shell of the daemon, `Reply::Done`. From then on the connection
-    /// carries the console's own bytes, both ways.
+    /// Opens a console of a VM. The daemon's shell replies with `Reply::Done`. From then on the connection carries the console's
+    /// raw bytes in both directions.
     Console {
-        /// The machine's resource.
+        /// The VM's resource.
         resource: String,
-        /// The host that it runs on; nothing: this one.
+        /// The host that runs the VM. `None` means this host.
         host: Option<String>,
-        /// Which console.
         kind: ConsoleKind,
     },
-    /// Begins a session with a host's hypervisor; answered by the shell of the daemon, `Reply::Done`. From then on the connection carries
-    /// the questions and answers of `hafen_operations::hypervisor`.
-    Hypervisor {
-        /// The host.
-        host: String,
-    },
-    /// Events after a number; answered by the shell of the daemon, again and again if `follow`.
+    /// Opens a session with a host's hypervisor. The daemon's shell replies with `Reply::Done`. From then on the connection
+    /// carries the requests and replies of `hafen_operations::hypervisor`.
+    Hypervisor { host: String },
+    /// Gets events from the log. The daemon's shell replies.
     Events {
-        /// Only those after this number.
+        /// Limits the replies to events with a higher number.
         after: Option<u64>,
-        /// Go on with new ones.
+        /// Whether to keep sending new events.
         follow: bool,
     },
 }
 
-/// A console of a machine.
+/// The kind of a VM's console.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ConsoleKind {
-    /// A serial port: text, as it comes.
+    /// A serial port: a raw stream of text.
     Serial,
-    /// A screen, with keyboard and pointer: VNC's protocol, RFB.
+    /// A screen with keyboard and pointer, over VNC's protocol RFB.
     Screen,
 }
 
 impl ConsoleKind {
-    /// Its name, which is that of the agents' sockets, too.
+    /// The kind's name, which is also the name of the agent's socket.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -211,35 +192,34 @@ impl ConsoleKind {
     }
 }
 
-/// Which failures `Request::Cleanup` forgets.
+/// The failures that `Request::Cleanup` erases.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FailuresOf {
-    /// All of them.
     All,
-    /// Those of one operation.
+    /// The failures of one operation.
     Operation {
         /// `monitor`, `start`, ….
         task: String,
-        /// 0 for one that does not recur.
+        /// 0 for an operation that does not recur.
         interval_ms: u64,
     },
 }
 
-/// What `Request::SetAttribute` changes.
+/// The part of an attribute that `Request::SetAttribute` changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum AttributeMode {
-    /// The value; the time it waits only where the attribute has none yet (`attrd_updater -U`, `-D`).
+    /// The value, and the dampening only if the attribute has none yet (`attrd_updater -U`, `-D`).
     #[default]
     Value,
-    /// The value and the time (`attrd_updater -B`).
+    /// The value and the dampening (`attrd_updater -B`).
     Both,
-    /// The time alone (`attrd_updater -Y`).
+    /// Only the dampening (`attrd_updater -Y`).
     Dampening,
 }
 
-/// One change of the configuration, as `cibadmin` knows them.
+/// One change of the configuration, like an operation of `cibadmin`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "edit")]
 pub enum Edit {
@@ -248,91 +228,61 @@ pub enum Edit {
         /// A `<cib>` or `<configuration>` element.
         xml: String,
     },
-    /// Changes as a patchset (`<diff format="2">`) from the configuration as its version says. Where that is not the
-    /// version any more, it is refused (`changed`): another change came first.
+    /// Applies a patchset (`<diff format="2">`) to the version that it was made for. It fails with the kind `changed` if another
+    /// change came first.
     Patch {
-        /// The patchset; its target's version counts only where it raises `admin_epoch`.
+        /// The patchset. Its target version is used only if it raises `admin_epoch`.
         xml: String,
     },
     /// Adds an element to a section (`resources`, `constraints`, …); an existing id is an error.
-    Create {
-        /// The section's name.
-        section: String,
-        /// The element.
-        xml: String,
-    },
-    /// Replaces an element of that id, or adds it to the section.
-    Put {
-        /// The section's name.
-        section: String,
-        /// The element.
-        xml: String,
-    },
-    /// Deletes the element of that id.
+    Create { section: String, xml: String },
+    /// Replaces the element with the same id, or adds the element to the section.
+    Put { section: String, xml: String },
+    /// Deletes the element with this id.
     Delete {
-        /// Its id.
         id: String,
-        /// That it is not there is no error.
+        /// Whether to succeed if the element does not exist.
         missing_ok: bool,
     },
     /// Sets (`Some`) or deletes (`None`) a cluster property.
-    Property {
-        /// Its name.
-        name: String,
-        /// Its value.
-        value: Option<String>,
-    },
+    Property { name: String, value: Option<String> },
     /// Sets or deletes a meta attribute of a resource.
-    ResourceMeta {
-        /// The resource.
-        resource: String,
-        /// Its name.
-        name: String,
-        /// Its value.
-        value: Option<String>,
-    },
+    ResourceMeta { resource: String, name: String, value: Option<String> },
     /// Sets or deletes a permanent attribute of a node.
     NodeAttribute {
-        /// The node's name.
+        /// The node's name, not its id.
         node: String,
-        /// Its name.
         name: String,
-        /// Its value.
         value: Option<String>,
     },
 }
 
-/// What a daemon answers.
+/// The daemon's reply to a [`Request`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "reply")]
 pub enum Reply {
-    /// Done; a change is acknowledged (on disk as the contract of acknowledgement says).
+    /// Success. For a change, this is the acknowledgement that it is on enough disks.
     Done {
-        /// What to tell the user beside that, if anything.
+        /// An additional message for the user.
         note: Option<String>,
     },
-    /// Refused or failed.
+    /// The request was refused or has failed.
     Failed(Failure),
-    /// The state of the cluster.
     Status(Box<StatusReport>),
-    /// XML.
     Xml {
-        /// The document.
         xml: String,
     },
-    /// An event of the log.
     Event(Box<Event>),
-    /// Changes of the configuration, the oldest first.
+    /// Recorded configuration changes, oldest first.
     Changes {
-        /// Each with what undoes it.
         records: Vec<ChangeRecord>,
     },
-    /// Fencings on record, the oldest first.
+    /// Recorded fencings, oldest first.
     FenceHistory {
-        /// Those that are under way are among them.
+        /// Includes fencings in progress.
         records: Vec<FenceRecord>,
-        /// For one host: nothing that ran there before this many milliseconds has survived. Unlike the records' times, it
-        /// depends on no wall clock.
+        /// Set only if the request names a host: nothing that ran there more than this many milliseconds ago has survived. Unlike
+        /// the records' times, it depends on no wall clock.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         fenced_ms_ago: Option<u64>,
     },
@@ -341,32 +291,32 @@ pub enum Reply {
         /// Sorted by host, then by name.
         attributes: Vec<AttributeReport>,
     },
-    /// Who answers.
+    /// The identity of the daemon's host.
     Host {
         /// The host's name (`uname -n`).
         name: String,
-        /// Its number.
+        /// The host's node ID.
         id: u32,
         /// The cluster's name.
         cluster: String,
     },
-    /// What the fence devices answered.
+    /// The results of a fence drill.
     FenceDrill {
         /// One for each device and target.
         checks: Vec<FenceCheck>,
     },
 }
 
-/// A change of the configuration on record.
+/// A recorded change of the configuration.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangeRecord {
-    /// The version that it led to.
+    /// The version after the change.
     pub version: String,
-    /// Who made it, and with what: `USER: PROGRAM`.
+    /// The user and program that made the change: `USER: PROGRAM`.
     pub origin: String,
-    /// When, in milliseconds since the Unix epoch.
+    /// Time of the change, in milliseconds since the Unix epoch.
     pub wall_ms: u64,
-    /// The patchset that leads back, as XML; nothing where it is too large to be kept.
+    /// The inverse patchset as XML, or `None` if it is too large to keep.
     pub undo: Option<String>,
 }
 
@@ -375,73 +325,67 @@ pub struct ChangeRecord {
 pub struct FenceRecord {
     /// Unique in the cluster.
     pub id: String,
-    /// The host that is fenced, by name.
+    /// The name of the host to be fenced.
     pub target: String,
     /// `reboot`, `off` or `on`.
     pub action: String,
-    /// Who asked: an operator, or nothing where the cluster did by itself.
+    /// The operator who requested the fencing, or `None` if the cluster decided on it.
     pub origin: Option<String>,
-    /// Why.
     pub cause: String,
-    /// The host whose daemon does it, by name; nothing for a human's word.
+    /// The name of the host that executes the fencing, or `None` for an operator's confirmation.
     pub by: Option<String>,
     /// The devices that were tried, with their answers.
     pub tried: Vec<FenceTry>,
-    /// What proves it, where it succeeded.
+    /// The level of proof, if the fencing succeeded.
     pub proof: Option<ProofLevel>,
-    /// When it began, in milliseconds since the Unix epoch.
+    /// Start time, in milliseconds since the Unix epoch.
     pub began_ms: u64,
-    /// When it ended, in milliseconds since the Unix epoch; nothing while it is under way.
+    /// End time, in milliseconds since the Unix epoch. `None` while the fencing is in progress.
     pub ended_ms: Option<u64>,
-    /// How it stands.
     pub outcome: FenceOutcome,
-    /// What went wrong, where it failed.
+    /// The error, if the fencing failed.
     pub error: Option<String>,
 }
 
-/// How a fencing stands.
+/// The state of a fencing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FenceOutcome {
-    /// It is under way.
+    /// The fencing is in progress.
     Pending,
-    /// Its proof is enough.
+    /// The fencing succeeded with sufficient proof.
     Succeeded,
-    /// The device succeeded, but what it proves is less than `fencing-proof-minimum` asks for.
+    /// The device succeeded, but its proof is weaker than `fencing-proof-minimum` requires.
     TooWeak,
     /// All devices failed.
     Failed,
-    /// The member that did it left before it told how it ended.
+    /// The executing member left before it reported a result.
     Unknown,
 }
 
 /// A transient attribute of a host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttributeReport {
-    /// Whose, by name.
     pub host: String,
-    /// Its name.
     pub name: String,
-    /// Its value as it was set last, whether or not it counts yet.
+    /// The latest value, even if dampening still delays it.
     pub value: Option<String>,
 }
 
-/// What a look at a fence device found.
+/// The result of checking a fence device.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FenceCheck {
-    /// The device.
     pub device: String,
-    /// The host that it would fence, by name; nothing: the device itself was looked at.
+    /// The name of the host that the device would fence, or `None` for a check of the device itself.
     pub target: Option<String>,
-    /// The host that looked, by name.
+    /// The name of the host that ran the check.
     pub by: String,
-    /// What was asked (`monitor`, `list`, `status`, or `reboot` in a real drill); `none`: the device was not tried.
+    /// The action: `monitor`, `list`, `status`, or `reboot` in a real drill. It is `none` if the device was not tried.
     pub action: String,
-    /// Whether it answered as it must; also true of a device that was not tried.
+    /// Whether the device answered as expected. Also true if it was not tried.
     pub succeeded: bool,
-    /// What it answered, or why it was not tried.
+    /// The device's answer, or the reason why it was not tried.
     pub answer: String,
-    /// How long it took, in milliseconds.
     pub took_ms: u64,
 }
 
@@ -449,12 +393,11 @@ impl FenceCheck {
     /// The action of a device that was not tried.
     pub const NOT_TRIED: &str = "none";
 
-    /// Whether the device was asked anything.
     pub fn was_tried(&self) -> bool {
         self.action != Self::NOT_TRIED
     }
 
-    /// Whether this host has power, where the device reads it.
+    /// Whether `host` has power, or `None` if this check did not read its power status.
     pub fn power_of(&self, host: &str) -> Option<bool> {
         let about = self.target.as_ref().is_some_and(|target| target.eq_ignore_ascii_case(host));
         match self.answer.as_str() {
@@ -464,7 +407,7 @@ impl FenceCheck {
         }
     }
 
-    /// The check that refuses a person's word that a host is off: a device reads that it has power.
+    /// Returns a check that contradicts an operator's confirmation that `host` is off: a device reports that it has power.
     #[must_use]
     pub fn contradicting<'a>(host: &str, checks: &'a [FenceCheck]) -> Option<&'a FenceCheck> {
         checks.iter().find(|check| check.power_of(host) == Some(true))

@@ -1,37 +1,37 @@
-//! The layout of a frame: a short header, then a piece of an encoded message.
+//! The layout of a frame: a short header, then a fragment of an encoded message. The bus limits the size of what it carries, so a
+//! long message is split into several frames. Parsing validates the header, so an invalid frame is an error and never becomes
+//! part of a message.
 
 use crate::message::PROTOCOL_VERSION;
 use crate::view::MESSAGE_BYTES_MAXIMUM;
 
-/// The first byte of every frame; another layout would get another number.
+/// The first byte of every frame. A different layout needs a different number.
 pub const FRAME_VERSION: u8 = 1;
 
-/// Version (1), message number (8), index of the fragment (4), count of fragments (4); numbers are big-endian.
+/// Size of the header: version (1), message number (8), fragment index (4), fragment count (4). Numbers are big-endian.
 pub const HEADER_BYTES: usize = 17;
 
-/// How much of a message fits into one frame.
+/// Limit of payload bytes in one frame.
 pub const FRAGMENT_BYTES_MAXIMUM: usize = MESSAGE_BYTES_MAXIMUM - HEADER_BYTES;
 
-/// What cannot be a frame or a message of this transport.
+/// An invalid frame or message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum GarbageError {
     /// Shorter than a header, or longer than the bus allows.
     #[error("a frame of {0} bytes")]
     Length(usize),
-    /// The first byte is none that this build knows.
+    /// The frame version is unknown to this build.
     #[error("frame version {0}, known is {FRAME_VERSION}")]
     Version(u8),
-    /// A greeting in another version of the messages, which this build cannot read.
+    /// A hello in a protocol version that this build cannot read.
     #[error("it speaks protocol {0}, this daemon speaks {PROTOCOL_VERSION}")]
     Protocol(u32),
-    /// An index beyond the count, a count that no message needs, or a short piece before the last.
+    /// The index exceeds the count, the count is too high for any message, or a fragment before the last is not full.
     #[error("fragment {index} of {count} with {bytes} bytes")]
     Header {
-        /// The claimed index.
         index: u32,
-        /// The claimed count.
         count: u32,
-        /// The length of the piece.
+        /// The length of the payload.
         bytes: usize,
     },
     /// A fragment that contradicts those before it.
@@ -39,27 +39,26 @@ pub enum GarbageError {
     Sequence {
         /// The message's number.
         number: u64,
-        /// The index that came.
+        /// The index that was received.
         index: u32,
-        /// The index that was due.
         expected: u32,
     },
-    /// All unfinished messages together are too long.
+    /// The incomplete messages of all senders exceed the size limit.
     #[error("unfinished messages of all senders exceed {0} bytes")]
     TooMuch(usize),
-    /// The whole message is not what it should be.
+    /// The reassembled message cannot be decoded.
     #[error("unreadable message: {0}")]
     Message(String),
 }
 
-/// A piece of a message.
+/// A fragment of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Fragment<'a> {
-    /// Counts the sender's messages.
+    /// The message's sequence number at its sender.
     pub(crate) number: u64,
-    /// From 0.
+    /// Counted from 0.
     pub(crate) index: u32,
-    /// At least 1.
+    /// The number of fragments in the message, at least 1.
     pub(crate) count: u32,
     /// Full in all fragments but the last.
     pub(crate) payload: &'a [u8],

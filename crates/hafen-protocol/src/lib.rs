@@ -1,9 +1,10 @@
-//! Pure: the contract of closed-group messaging and the messages that travel on it.
+//! Pure: the guarantees of the bus (closed-group messaging), and the messages that travel on it.
 //!
-//! Delivery is *agreed*, not safe: the order is total, but a sender may deliver its own message just before a
-//! partition and nobody else ever does. Members that pass together into the next view have delivered the same
-//! messages in the old one; others may have delivered another prefix. A process that left is told apart from a
-//! host that left. Quorum arrives separately from the view, before or after it, and names the ring that it means.
+//! Delivery is *agreed*, not safe: the order is total, but just before a partition a message may be delivered to its sender
+//! alone. Code that takes its own delivery as proof that others have the message is therefore wrong. Members that move together
+//! into the next view have delivered the same messages in the old one; others may have delivered a different prefix. The loss of
+//! a process is distinguished from the loss of its host. Quorum arrives separately from the view, before or after it, and names
+//! the ring that it applies to.
 
 pub mod client;
 pub mod conformance;

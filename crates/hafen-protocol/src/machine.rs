@@ -1,12 +1,13 @@
-//! The one contract of every state machine: an input in, outputs drained, a deadline known.
+//! The interface of every pure state machine: it takes inputs, queues outputs, and reports its next deadline. The caller does all
+//! I/O and supplies the time, so the same code runs in production and in the simulation.
 
 use serde::{Deserialize, Serialize};
 
-/// What the clocks said when an input arrived. Two clocks, because time-outs must not jump when an administrator
-/// sets the date, and records must name a date that people understand.
+/// The time at which an input arrived. There are two clocks, because timeouts must not jump when an administrator sets the date,
+/// and records need a calendar date.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub struct Now {
-    /// Milliseconds of a clock that never goes back (`CLOCK_MONOTONIC`); only differences mean anything.
+    /// Milliseconds of `CLOCK_MONOTONIC`. Only differences are meaningful.
     pub monotonic_ms: u64,
     /// Milliseconds since the Unix epoch (`CLOCK_REALTIME`), for records and rules with dates.
     pub wall_ms: u64,
@@ -19,25 +20,25 @@ impl Now {
     }
 }
 
-/// A state machine without input or output of its own.
+/// A state machine that does no I/O.
 ///
-/// The shell calls `handle(now, input)`, then `poll_output()` until it answers `None`, then sleeps until
-/// `poll_timeout()` or the next input. When the deadline passes it calls `handle_timeout(now)`, and drains again.
+/// The shell calls `handle(now, input)`, then `poll_output()` until it returns `None`, then sleeps until `poll_timeout()` or the
+/// next input. When the deadline passes it calls `handle_timeout(now)`, and drains the outputs again.
 pub trait Machine {
-    /// What the world tells the machine.
+    /// An event from outside.
     type Input;
-    /// What the machine wants done.
+    /// An action for the shell to carry out.
     type Output;
 
-    /// Takes one input. Never blocks, never fails: what is wrong with the input becomes an output.
+    /// Handles one input. Never blocks and never fails: an invalid input is reported as an output.
     fn handle(&mut self, now: Now, input: Self::Input);
 
-    /// Tells the machine that its deadline has passed. Calling it early is harmless.
+    /// Handles an expired deadline. Calling it early is harmless.
     fn handle_timeout(&mut self, now: Now);
 
-    /// The next thing to do, in the order in which it must be done.
+    /// Returns the next output. The shell must carry outputs out in this order.
     fn poll_output(&mut self) -> Option<Self::Output>;
 
-    /// The monotonic time in milliseconds at which `handle_timeout` is wanted, if any.
+    /// The monotonic time in milliseconds at which `handle_timeout` is due, if any.
     fn poll_timeout(&self) -> Option<u64>;
 }

@@ -1,4 +1,6 @@
-//! What travels between nodes. Patchsets and results travel, never commands to be executed again by each receiver.
+//! The messages between members. Every member applies them in the same total order, which keeps the replicated state identical. A
+//! change travels as its outcome (a patchset or a result), never as a command that each receiver executes again, since receivers
+//! could then reach different states.
 
 mod alarm;
 mod attributes;
@@ -26,10 +28,10 @@ pub use fencing::{
 };
 pub use load::{HostLoad, HostUsage, LoadLevel, MachineUsage};
 
-/// The version of these messages that this build speaks. A view speaks the version of its oldest member.
+/// The newest protocol version that this build speaks. A view uses the version of its oldest member.
 pub const PROTOCOL_VERSION: u32 = 1;
 
-/// The oldest version of these messages that this build can speak.
+/// The oldest protocol version that this build speaks.
 pub const PROTOCOL_VERSION_MINIMUM: u32 = 1;
 
 /// A message of the total order, with the view in which its sender sent it.
@@ -37,59 +39,56 @@ pub const PROTOCOL_VERSION_MINIMUM: u32 = 1;
 pub struct Envelope {
     /// The view that the sender was in. A receiver in another view ignores the message.
     pub view: ViewId,
-    /// What is said.
     pub message: Message,
 }
 
 /// A message of the total order.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Message {
-    /// The first message of each member in each view: who it is, what it has, how its host is.
+    /// Each member's first message in a view: its identity, the version of its state, and its host's status.
     Hello(Box<Hello>),
-    /// The member has taken over the coordinator's copy and stands at the same state as it.
+    /// The sender has installed the coordinator's copy of the state, and has caught up with it.
     Synchronised,
     /// The coordinator proposes a new term. Members promise it on their disks and answer `Persisted`.
     Term {
         /// Higher than every term that a member of the view has promised.
         term: u64,
     },
-    /// A member's client asks for a change of the configuration, which the coordinator makes.
+    /// A member forwards a client's change request to the coordinator.
     ChangeAsked(Box<ChangeAsked>),
-    /// A change of the configuration. It applies if its base is the receiver's state, and is refused by all otherwise.
+    /// A change of the configuration. Every member applies it if its base is the current state, and refuses it otherwise.
     Change(Box<Change>),
-    /// The coordinator answers what was asked for where no change came of it.
+    /// The coordinator's reply to a change request that led to no change.
     ChangeAnswered {
-        /// Who asked.
+        /// The requesting member.
         member: MemberId,
-        /// What.
+        /// That member's request ID.
         request: u64,
-        /// Why it cannot be made; nothing: the configuration is like that already.
+        /// The error, or `None` if the configuration is already as requested.
         failure: Option<Failure>,
     },
     /// Everything that the sender applied up to this position of the view is on its disk.
     Persisted {
-        /// A position in the view's total order (the count of its messages so far).
+        /// A position in the view's total order: the number of messages so far.
         position: u64,
     },
-    /// The sender's disk does not take what it is given: it counts for no acknowledgement and cannot coordinate.
+    /// The sender cannot write to its disk. It does not count towards acknowledging a change, and does not coordinate while a
+    /// member with a healthy disk can.
     DiskFailed {
-        /// What the system said.
+        /// The system's error message.
         reason: String,
     },
-    /// The sender's disk takes writes again, and everything that it applied is on it.
+    /// The sender's disk is writable again, and has everything that the sender applied.
     DiskHealthy,
-    /// The coordinator has begun to plan: the wait at the start of a cluster is over, for later coordinators too.
+    /// The coordinator has begun to plan. This ends the wait at cluster start, for later coordinators too.
     Started,
     /// The coordinator found nothing to do for the state at this position of the view.
     Settled {
         /// A position in the view's total order.
         position: u64,
     },
-    /// A host that was asked to leave runs nothing any more and may go.
-    Shutdown {
-        /// Which one.
-        host: HostId,
-    },
+    /// A host that was asked to leave runs nothing any more, and may leave.
+    Shutdown { host: HostId },
     /// The coordinator orders an operation of an agent on a host.
     Execute(Box<Execute>),
     /// The sender has recorded all orders up to this position. Sent only in a view whose members all have the ownership ledger.
@@ -101,79 +100,62 @@ pub enum Message {
     Result(Box<OperationResult>),
     /// The coordinator orders a recurring operation to end, or a resource's history to be forgotten, on a host.
     Forget {
-        /// Where.
         host: HostId,
-        /// Which resource.
         resource: String,
         /// `Some((task, interval_ms))`: only that recurring operation; `None`: the whole history.
         operation: Option<(String, u64)>,
-        /// The action in the coordinator's transition that this carries out, if any.
+        /// The key of the transition's action that this message carries out, if any.
         transition_key: Option<String>,
     },
-    /// Sets (`Some`) or deletes (`None`) transient attributes of a host: the cluster's own, as fail counts. What a client sets travels
-    /// as `Damped`.
+    /// Sets (`Some`) or deletes (`None`) a host's transient attributes that the cluster maintains, such as fail counts. Updates
+    /// by clients travel as `Damped`.
     Attributes {
-        /// Whose attributes.
         host: HostId,
-        /// Name and value.
         values: BTreeMap<String, Option<String>>,
-        /// The action in the coordinator's transition that this carries out, if any.
+        /// The key of the transition's action that this message carries out, if any.
         transition_key: Option<String>,
     },
-    /// What a client does to a transient attribute. Its value may wait for further changes before it counts (dampening).
+    /// A client's update of a transient attribute. Dampening may delay the new value.
     Damped(Box<AttributeUpdate>),
-    /// The coordinator lets the waiting values of these attributes count, those of all hosts at once.
-    Undamp {
-        /// The attributes' names.
-        names: BTreeSet<String>,
-    },
-    /// The sender lives. Said now and then by each member: one that hangs is known by the lack of it.
+    /// The coordinator makes the pending values of these attributes take effect, on all hosts at once.
+    Undamp { names: BTreeSet<String> },
+    /// A heartbeat. Each member sends it periodically, so that a hung member is detected by its absence.
     Alive,
-    /// How busy the sender's host is, said when that changes, and now and then with what it uses.
+    /// The load of the sender's host. It is sent when the level changes, and periodically with the usage.
     Load(HostLoad),
-    /// A member that has greeted goes on without members of the view that have not within their time. It counts when
-    /// everyone has greeted but those that are named here.
-    GoWithout {
-        /// The silent members.
-        members: BTreeSet<MemberId>,
-    },
-    /// What the sender knows of a host that does not speak for itself in this view, said before the view begins by the
-    /// member that was with it last, where that is not the one whose state the view begins with.
+    /// The sender has sent its hello, and proceeds without the members whose hello has timed out. It takes effect once all
+    /// members except those named here have sent theirs.
+    GoWithout { members: BTreeSet<MemberId> },
+    /// The sender's record of a host that does not report for itself in this view. The member that saw the host last sends it
+    /// before the view starts, unless the view starts from that member's state anyway.
     LastSeen {
-        /// Which host.
         host: HostId,
-        /// Its record, as a copy of the state carries it.
+        /// The host's record, encoded as in a copy of the state.
         record: String,
     },
-    /// The coordinator declares a host's resources unaccounted for.
+    /// The coordinator declares a host unclean: the state of its resources is unknown.
     DeclareUnclean {
-        /// Which host.
         host: HostId,
-        /// The run of its daemon that was lost, if one was known; a newer one is not meant.
+        /// The run of the host's daemon that was lost, if known. The message does not apply to a newer run.
         incarnation: Option<Incarnation>,
         /// The recorded cause.
         cause: String,
     },
-    /// The coordinator's Corosync lists a host that may have joined in another part of the cluster. Sent only in a view whose members all
+    /// The coordinator's Corosync lists a host that may have joined in another partition. Sent only in a view whose members all
     /// have the ownership ledger.
-    UnknownHost {
-        /// Its number.
-        host: HostId,
-        /// Its name.
-        uname: String,
-    },
-    /// A fencing begins: all know who does it and why, so that none does it again.
+    UnknownHost { host: HostId, uname: String },
+    /// A fencing begins. All members learn who executes it and why, so that none repeats it.
     FenceStart(Box<FenceStart>),
     /// A fencing ended.
     FenceResult(Box<FenceResult>),
-    /// The sender leaves in good order; it runs no resources any more.
+    /// The sender leaves cleanly, and runs no resources any more.
     Leaving,
-    /// A human asks that a host be put through a change that only the coordinator can carry out.
+    /// An operator's request to the cluster.
     Operator(Operator),
 }
 
 impl Message {
-    /// Whether it has something done: a plan that does not know of it would order it again.
+    /// Whether the message orders an action, which a plan that does not know of it would order again.
     #[must_use]
     pub fn is_order(&self) -> bool {
         matches!(
@@ -186,75 +168,70 @@ impl Message {
 /// Requests of operators that travel to the coordinator.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Operator {
-    /// Fence a host now.
+    /// Fences a host immediately.
     Fence {
-        /// Which one.
         host: HostId,
         /// `reboot` or `off`.
         action: String,
-        /// Who asked, for the record.
+        /// The requester, for the record.
         origin: String,
     },
-    /// A human vouches that a host is off (proof level `human`).
+    /// An operator confirms that a host is off (proof level `human`).
     ConfirmOff {
-        /// Which one.
         host: HostId,
-        /// Who vouches.
+        /// The operator, for the record.
         origin: String,
-        /// When, in milliseconds since the Unix epoch.
+        /// Time of the confirmation, in milliseconds since the Unix epoch.
         wall_ms: u64,
-        /// The run of its daemon that was known when the word was given, 0 for none: a newer one is not meant. Nothing: an
-        /// older release does not say.
+        /// The last known run of the host's daemon at that time, or 0 for none. The confirmation does not apply to a newer run.
+        /// `None` from an older release.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         run: Option<Incarnation>,
     },
-    /// A human vouches that a host is off and stays off: the cluster goes on without it, also where quorum waits
-    /// for it.
+    /// An operator confirms that a host is off and stays off. The cluster proceeds without it, even if quorum waits for it.
     ProceedWithout {
-        /// Which one.
         host: HostId,
-        /// Who vouches.
+        /// The operator, for the record.
         origin: String,
-        /// When, in milliseconds since the Unix epoch.
+        /// Time of the confirmation, in milliseconds since the Unix epoch.
         wall_ms: u64,
-        /// The run of its daemon that was known when the word was given, 0 for none: a newer one is not meant. Nothing: an
-        /// older release does not say.
+        /// The last known run of the host's daemon at that time, or 0 for none. The confirmation does not apply to a newer run.
+        /// `None` from an older release.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         run: Option<Incarnation>,
     },
-    /// Somebody says that a resource has failed on a host.
+    /// A client reports that a resource has failed on a host.
     Fail {
-        /// Where.
         host: HostId,
-        /// Its name in the host's history.
+        /// The resource's name in the host's history.
         resource: String,
-        /// When, in milliseconds since the Unix epoch.
+        /// Time of the report, in milliseconds since the Unix epoch.
         wall_ms: u64,
     },
-    /// Plan again although nothing seems to have changed.
+    /// Makes the coordinator plan again, although nothing seems to have changed.
     Replan {
-        /// Why.
         cause: String,
-        /// What an operator has seen to, where that is the cause.
+        /// The operator's acknowledgement, if that is the cause.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         acknowledged: Option<Box<Acknowledgement>>,
     },
 }
 
-/// The order in which states win a merge: `admin_epoch`, lineage, epoch, `num_updates`; then the lowest host.
+/// The version of a state. In a merge the highest wins, compared by `admin_epoch`, lineage, epoch and `num_updates` in that
+/// order. The election breaks ties, in the end by the lowest host ID.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Hash, Serialize, Deserialize)]
 pub struct StateVersion {
-    /// The CIB's own first number, which an administrator may raise to win.
+    /// The first number of the CIB's version. An administrator may raise it to win a merge.
     pub admin_epoch: u64,
-    /// Under which coordinator the last change was made.
+    /// The term and coordinator of the last change.
     pub lineage: Lineage,
-    /// The CIB's second number.
+    /// The second number of the CIB's version.
     pub epoch: u64,
-    /// The CIB's third number.
+    /// The third number of the CIB's version.
     pub num_updates: u64,
 }
 
-/// Which coordinator's rule a state comes from: a term that a majority promised, and that coordinator's host.
+/// The origin of a state: a term that a majority promised, and the host of that term's coordinator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Hash, Serialize, Deserialize)]
 pub struct Lineage {
     /// The term; 0 before any coordinator was elected.
@@ -263,85 +240,89 @@ pub struct Lineage {
     pub host: u32,
 }
 
-/// What a member says first in a view.
+/// A member's first message in a view. The hellos of all members decide the election.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Hello {
     /// The newest `PROTOCOL_VERSION` that the member speaks.
     pub protocol: u32,
     /// The host's name (`uname -n`).
     pub uname: String,
-    /// The version of its configuration.
+    /// The version of the member's configuration.
     pub version: StateVersion,
-    /// The digest of its configuration.
+    /// The digest of the member's configuration.
     pub digest: String,
-    /// The digest of what it knows beside configuration and present hosts (absent hosts, fencing).
+    /// The digest of the rest of the replicated state (absent hosts, fencing), without the status of present hosts.
     pub shared_digest: String,
-    /// The highest term that it has promised on its disk.
+    /// The highest term that the member has promised on its disk.
     pub promised_term: u64,
-    /// Whether its disk takes writes. Such a member coordinates, if there is one.
+    /// Whether the member's disk is writable. Such members are preferred as coordinator.
     pub disk_healthy: bool,
-    /// The coordinator's copy that it stands on is complete (false in a node that was never synchronised since it
-    /// started and lost its place in a transfer).
+    /// Whether the member's state is complete. False if its store was damaged or its replica diverged, until it gets a copy or
+    /// its own state wins the election.
     pub complete: bool,
-    /// The member has been in a cluster that planned (`Started`).
+    /// Whether the member has been in a cluster that finished its startup wait and planned (`Started`).
     pub seasoned: bool,
-    /// The sequence of the last ring with quorum in which the member was synchronised in this run; 0: none. What it
-    /// knows about absent hosts is as new as that.
+    /// The sequence of the last ring with quorum in which the member was synchronised in this run, or 0. Its data about absent
+    /// hosts is as recent as that ring.
     pub quorate_ring: u64,
-    /// The member coordinated the last view that it was in.
+    /// Whether the member coordinated the last view that it was in.
     pub coordinated: bool,
-    /// What runs on its own host, from that host itself.
+    /// The status of the member's own host.
     pub status: HostStatus,
-    /// The boot of the host (`/proc/sys/kernel/random/boot_id`).
+    /// The host's boot ID (`/proc/sys/kernel/random/boot_id`).
     pub boot_id: String,
-    /// Hosts that are proven off as the member knows: the run of their daemon that is meant, and how it is known.
+    /// The hosts that the member knows to be proven off, each with the run of its daemon that the proof applies to, and the
+    /// proof's level.
     #[serde(default)]
     pub proven_off: BTreeMap<HostId, (Option<Incarnation>, ProofLevel)>,
-    /// Those of them of which only the time of a watchdog has passed: what ran may have ended in good order, and the run go on.
+    /// The hosts in `proven_off` whose only proof is an elapsed watchdog timeout. Such a host may have stopped its resources
+    /// cleanly instead of being reset, and the same run of its daemon may continue.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub waited_out: BTreeSet<HostId>,
-    /// The member lets one coordinate whose disk takes no writes, where nobody has a better one.
+    /// Whether the member accepts a coordinator without a writable disk if no member has one.
     #[serde(default)]
     pub coordinates_without_disk: bool,
-    /// The fencings that it does, as far as nobody has heard how they ended. Nothing: it does not tell.
+    /// The fencings that the member executes and whose results have not been delivered. `None` from a release that does not
+    /// report them.
     #[serde(default)]
     pub fencings: Option<Vec<FenceStart>>,
-    /// What the member knows to have run twice.
+    /// The member's alarms about resources that ran twice.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub alarms: Vec<Alarm>,
-    /// How new its knowledge of each host is: the sequence of the last ring in which it was told of it. Nothing: it does not
-    /// know `LastSeen`, and waits for none.
+    /// For each host, the sequence of the last ring in which the member heard of it, which shows how recent its data is. `None`
+    /// from a release that does not know `LastSeen`, and so waits for no such message.
     #[serde(default)]
     pub heard_in: Option<BTreeMap<HostId, u64>>,
-    /// The hosts that it knows to be off, and to have started nothing in another part of the cluster since. Nothing: it does not tell.
+    /// The hosts that the member knows to be off, and to have started nothing in another partition since. `None` from a release
+    /// that does not report them.
     #[serde(default)]
     pub still_off: Option<BTreeSet<HostId>>,
-    /// What it knows of remote nodes without a connection. Nothing: its release does not manage such nodes.
+    /// The member's knowledge of remote nodes without a connection. `None` from a release that does not manage such nodes.
     #[serde(default)]
     pub closed: Option<BTreeMap<String, Closed>>,
-    /// Whether its release has the ownership ledger, and so refuses and acknowledges orders.
+    /// Whether the member's release has the ownership ledger, and so refuses and acknowledges orders.
     #[serde(default)]
     pub has_ledger: bool,
 }
 
-/// What runs and ran on one host: the contents of its `lrm` and its transient attributes.
+/// A host's status: the contents of its `lrm` and its transient attributes.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Hash, Serialize, Deserialize)]
 pub struct HostStatus {
     /// The histories of resources, by resource id.
     pub resources: BTreeMap<String, CopyOnChange<ResourceHistory>>,
     /// Transient attributes (`fail-count-…`, `shutdown`, …).
     pub attributes: BTreeMap<String, String>,
-    /// Values of transient attributes that do not count yet.
+    /// Pending values of transient attributes, which dampening still delays.
     #[serde(default)]
     pub damped: BTreeMap<String, Damped>,
-    /// How long values of a transient attribute wait, in milliseconds, by its name, where a time was given.
+    /// The dampening of each transient attribute that has one, in milliseconds.
     #[serde(default)]
     pub dampening: BTreeMap<String, u64>,
-    /// Resources that were ordered to migrate here, with the order to their source, until an operation on this host
-    /// tells whether they are here. The source's record tells it too, but goes with the source.
+    /// Resources that were ordered to migrate here, each with the order to its source. An entry stays until an operation on this
+    /// host shows whether the resource is here. The source's history has the migration too, but is lost with the source.
     #[serde(default)]
     pub arriving: BTreeMap<String, Execute>,
-    /// Migrations to this host whose end is not on record here, by resource. Unlike `arriving`, no probe removes an entry.
+    /// Migrations to this host whose end is not recorded here, by resource. Unlike `arriving`, no probe removes an entry.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub open_migrations: BTreeMap<String, Execute>,
     /// The host was down when a migration to it may have ended, and its daemon has not been seen since. So its watchdog may not be armed.
@@ -353,10 +334,10 @@ pub struct HostStatus {
     /// The remote nodes that this host is connected to, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub remotes: BTreeMap<String, RemoteStatus>,
-    /// What the host may run, by the ownership ledger. Unlike the histories, no cleanup erases it.
+    /// The host's claims in the ownership ledger. Unlike the histories, no cleanup erases them.
     #[serde(default, skip_serializing_if = "Claims::is_empty")]
     pub claims: Claims,
-    /// The highest `OperationResult::sequence` that is recorded here: a result seen again counts once.
+    /// The highest `OperationResult::sequence` that is recorded here, so that a repeated result counts once.
     pub results_through: u64,
 }
 
@@ -370,10 +351,10 @@ pub struct ResourceHistory {
     /// The agent's name.
     #[serde(rename = "type")]
     pub agent: String,
-    /// Of the connection to a guest node: the resource that the node is inside of.
+    /// For the connection to a guest node: the resource that contains the node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub container: Option<String>,
-    /// Ended operations by record id (`R_last_0`, `R_last_failure_0`, `R_monitor_10000`).
+    /// Finished operations by record id (`R_last_0`, `R_last_failure_0`, `R_monitor_10000`).
     pub operations: BTreeMap<String, OperationRecord>,
     /// Operations that were ordered and have not ended, by operation key (`R_start_0`).
     pub pending: BTreeMap<String, Execute>,
@@ -390,21 +371,19 @@ pub struct OperationRecord {
     pub interval_ms: u64,
     /// `ACTION:TRANSITION:EXPECTED-RC:UUID` of the order.
     pub transition_key: String,
-    /// Grows with every operation of the host.
+    /// Increases with every operation of the host.
     pub call_id: u64,
-    /// The agent's exit status in OCF's meaning.
+    /// The agent's OCF exit code.
     pub rc: i32,
     /// Pacemaker's `op-status`: 0 done, 1 cancelled, 2 timed out, 4 error, ….
     pub op_status: i32,
     /// When the result was first seen, in seconds since the Unix epoch.
     pub last_rc_change: u64,
-    /// How long the agent ran, in milliseconds.
     pub exec_time_ms: u64,
-    /// How long the operation waited before, in milliseconds.
+    /// Time that the operation waited before it ran.
     pub queue_time_ms: u64,
-    /// What the agent gave as its reason.
     pub exit_reason: String,
-    /// The end of what it wrote to its standard error, where it failed.
+    /// The end of the agent's standard error, if the operation failed.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub output: String,
     /// The digest of all parameters.
@@ -420,25 +399,24 @@ pub struct OperationRecord {
 /// An order to run an operation.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Execute {
-    /// Which host's daemon has it done.
+    /// The host whose daemon carries out the order.
     pub host: HostId,
-    /// The remote node or guest node that it is done on; nothing: on the host itself. A node joins only when all hosts know this.
+    /// The remote node or guest node to run the operation on, or `None` for the host itself. A node joins only when all hosts
+    /// know this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub place: Option<String>,
     /// The resource's id in its host's history.
     pub resource: String,
     /// `ocf`, `stonith`, ….
     pub class: String,
-    /// The agent's provider.
     pub provider: Option<String>,
     /// The agent's name.
     #[serde(rename = "type")]
     pub agent: String,
     /// `start`, `stop`, `monitor`, `migrate_to`, ….
     pub task: String,
-    /// 0: once.
+    /// 0 for an operation that does not recur.
     pub interval_ms: u64,
-    /// The operation's own time-out.
     pub timeout_ms: u64,
     /// `R_start_0`.
     pub operation_key: String,
@@ -446,9 +424,9 @@ pub struct Execute {
     pub transition_key: String,
     /// Instance attributes.
     pub parameters: BTreeMap<String, String>,
-    /// `CRM_meta_…` without its prefix for agents' environment.
+    /// Meta attributes for the agent's environment, without the prefix `CRM_meta_`.
     pub meta: BTreeMap<String, String>,
-    /// When it was ordered, in seconds since the Unix epoch (a pending record's `last-rc-change`).
+    /// Time of the order, in seconds since the Unix epoch (a pending record's `last-rc-change`).
     pub ordered_at: u64,
 }
 
@@ -459,34 +437,33 @@ impl Execute {
     }
 }
 
-/// So much of what an agent wrote is kept of an operation that failed.
+/// Limit of agent output that is kept for a failed operation.
 pub const OUTPUT_BYTES_MAXIMUM: usize = 512;
 
-/// How an operation ended.
+/// The result of an operation.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct OperationResult {
-    /// The order that it answers; for a recurring operation the order that set it up.
+    /// The order that this result answers. For a recurring operation, the order that set it up.
     pub order: Execute,
     /// The agent's exit status.
     pub rc: i32,
     /// Pacemaker's `op-status`.
     pub op_status: i32,
-    /// What the agent gave as its reason.
     pub exit_reason: String,
-    /// The end of what it wrote to its standard error, where it failed: [`OUTPUT_BYTES_MAXIMUM`] at most.
+    /// The end of the agent's standard error if the operation failed, at most [`OUTPUT_BYTES_MAXIMUM`].
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub output: String,
-    /// When the agent was started, in milliseconds since the Unix epoch.
+    /// The agent's start time, in milliseconds since the Unix epoch.
     pub started_wall_ms: u64,
-    /// When it ended, in milliseconds since the Unix epoch.
+    /// The agent's end time, in milliseconds since the Unix epoch.
     pub ended_wall_ms: u64,
-    /// How long it waited for its turn.
+    /// Time that the operation waited before it ran.
     pub queue_time_ms: u64,
-    /// Which parameters force a restart, for agents that can reload.
+    /// For agents that can reload: the parameters whose change forces a restart.
     pub restart_parameters: Option<Vec<String>>,
     /// The UUID of the VM, if the agent has reported it with [`crate::ownership::IDENTITY_LINE`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub identity: Option<String>,
-    /// The executor's number for this result, unique in one boot of the host: a result seen twice counts once.
+    /// The executor's number for this result. It is unique in one boot of the host, so that a repeated result counts once.
     pub sequence: u64,
 }

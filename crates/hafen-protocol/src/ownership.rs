@@ -1,11 +1,12 @@
-//! Orders as the ownership ledger sees them.
+//! Maps an order to its effect on the ownership ledger. The ledger checks and records only what is classified here, so every task
+//! that can bring up a copy needs an [`Act`]. A recurring operation never counts as a check, so its result cannot clear a claim.
 
 use hafen_ownership::{Act, Operation};
 
 use crate::handover::Step;
 use crate::message::Execute;
 
-/// Begins the line of standard output in which a probe or start reports its VM's UUID, in lower case without dashes.
+/// Prefix of the line on standard output in which a probe or start reports its VM's UUID, in lower case without dashes.
 pub const IDENTITY_LINE: &str = "hafen-vm-uuid: ";
 
 impl Operation for Execute {

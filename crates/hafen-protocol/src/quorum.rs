@@ -1,27 +1,29 @@
-//! Joining views and quorum: they arrive separately, and each names the ring that it means.
+//! Matches quorum notifications with views. The two arrive separately and in either order, and each names its ring. A quorum
+//! status counts only for a view of the same ring. Otherwise a member that has just lost its majority could act on the previous
+//! ring's quorum.
 
 use std::collections::BTreeMap;
 
 use crate::view::{RingId, View};
 
-/// Statuses of rings whose view has not arrived are kept for at most this many rings.
+/// Limit of rings whose quorum status is kept while their view has not arrived.
 pub const RINGS_REMEMBERED_MAXIMUM: usize = 16;
 
-/// Messaging that does not answer for the detection time is taken for lost, but never sooner than this, in milliseconds.
+/// Minimum time after which a bus that does not respond counts as lost. The failure detection time applies if it is longer.
 pub const HANG_MS: u64 = 3_000;
-/// How long Corosync waits for a quorum device's vote when the ring changes, unless its `sync_timeout` says otherwise, in
-/// milliseconds.
+/// The default of `sync_timeout`: how long Corosync waits for a quorum device's vote when the ring changes.
 pub const SYNC_TIMEOUT_MS_DEFAULT: u64 = 30_000;
-/// However long that is to be, silence of more than this and [`HANG_MS`] is a loss, in milliseconds.
+/// Upper limit for `sync_timeout`. Whatever is configured, silence for longer than this plus [`HANG_MS`] counts as a loss of the
+/// bus.
 pub const SYNC_TIMEOUT_MS_MAXIMUM: u64 = 120_000;
 
-/// A host that lost the others, and its quorum device with them, knows after this long that it has no quorum, in milliseconds.
+/// Returns the time after which a host knows that it has no quorum, if it has lost both the other hosts and its quorum device.
 #[must_use]
 pub fn known_after_ms(sync_timeout_ms: u64) -> u64 {
     HANG_MS + sync_timeout_ms.min(SYNC_TIMEOUT_MS_MAXIMUM)
 }
 
-/// Knows whether the current view has quorum, and knows when it does not know.
+/// Tracks whether the current view has quorum, or whether that is still unknown.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct QuorumJoiner {
     ring: Option<RingId>,
@@ -29,18 +31,17 @@ pub struct QuorumJoiner {
 }
 
 impl QuorumJoiner {
-    /// Knows of no view.
     pub fn new() -> QuorumJoiner {
         QuorumJoiner::default()
     }
 
-    /// A view was delivered. Rings before its own are forgotten: what is still said of them comes too late.
+    /// Records a new view, and forgets earlier rings. Later notifications about those are ignored.
     pub fn view_changed(&mut self, view: &View) {
         self.ring = Some(view.ring);
         self.statuses.retain(|ring, _| ring.sequence >= view.ring.sequence);
     }
 
-    /// The quorum of a ring was delivered; the last word about a ring counts.
+    /// Records a ring's quorum status. The latest status of a ring counts.
     pub fn quorum_changed(&mut self, ring: RingId, quorate: bool) {
         if self.ring.is_some_and(|current| ring.sequence < current.sequence) {
             return;
@@ -53,12 +54,12 @@ impl QuorumJoiner {
         }
     }
 
-    /// The bus was lost: nothing is known any more.
+    /// Forgets everything, because the bus was lost.
     pub fn lost(&mut self) {
         *self = QuorumJoiner::new();
     }
 
-    /// Whether the current view's ring has quorum; `None` while that has not been said of this very ring.
+    /// Whether the current view's ring has quorum. `None` until a status for exactly this ring has arrived.
     pub fn quorate(&self) -> Option<bool> {
         self.statuses.get(&self.ring?).copied()
     }

@@ -1,4 +1,5 @@
-//! Putting fragments together again, for each sender.
+//! Reassembles each sender's fragments into messages. An invalid or out-of-sequence fragment drops that sender's incomplete
+//! message. The outcome depends only on the delivered frames, since members that dropped different messages would diverge.
 
 use std::collections::BTreeMap;
 
@@ -6,15 +7,15 @@ use crate::frame::{FRAGMENT_BYTES_MAXIMUM, Fragment, GarbageError};
 use crate::transport::WHOLE_MESSAGE_BYTES_MAXIMUM;
 use crate::view::MemberId;
 
-/// Unfinished messages of all senders together hold at most this many bytes (256 MiB).
+/// Size limit for the incomplete messages of all senders together (256 MiB).
 pub const REASSEMBLY_BYTES_MAXIMUM: usize = 4 * WHOLE_MESSAGE_BYTES_MAXIMUM;
 
-/// No message needs more fragments.
+/// The number of fragments in the longest allowed message.
 #[expect(clippy::cast_possible_truncation, reason = "64 MiB / 1 MiB")]
 const FRAGMENTS_MAXIMUM: u32 = WHOLE_MESSAGE_BYTES_MAXIMUM.div_ceil(FRAGMENT_BYTES_MAXIMUM) as u32;
 
-/// Unfinished messages, one for each sender at most. What it holds follows from the delivered frames alone, so all
-/// members of a view drop the same messages.
+/// Incomplete messages, at most one for each sender. The contents depend only on the delivered frames, so all members of a view
+/// drop the same messages.
 #[derive(Debug, Default)]
 pub(crate) struct Reassembly {
     partial: BTreeMap<MemberId, Partial>,
@@ -36,8 +37,8 @@ impl Reassembly {
         self.bytes = 0;
     }
 
-    /// Adds a frame; gives the message's bytes when they are complete. A fragment whose beginning was never seen (it
-    /// came before the view changed) is passed over without an error.
+    /// Adds a frame, and returns the message's bytes once they are complete. A fragment is ignored without an error if the first
+    /// one is missing, as when that came before the view changed.
     pub(crate) fn add(&mut self, from: MemberId, bytes: &[u8]) -> Result<Option<Vec<u8>>, GarbageError> {
         let fragment = match Fragment::parse(bytes) {
             Ok(fragment) => fragment,
@@ -67,7 +68,7 @@ impl Reassembly {
         if (partial.number, partial.next_index, partial.count)
             != (fragment.number, fragment.index, fragment.count)
         {
-            // The order of the bus forbids it: nothing of this sender's can be trusted until its next beginning.
+            // The bus keeps a sender's order, so this is invalid. Ignore this sender's fragments until its next message begins.
             return self.contradiction(from, fragment);
         }
         if self.bytes + fragment.payload.len() > REASSEMBLY_BYTES_MAXIMUM {

@@ -9,15 +9,15 @@ use crate::message::{Execute, HostStatus, ProofLevel};
 pub const PORT_DEFAULT: u16 = 3121;
 /// Pacemaker's `op-status` of an operation whose node could not be reached.
 pub const STATUS_NOT_CONNECTED: i32 = 8;
-/// The meta attribute of a connection's stop that comes after everything on the node has stopped.
+/// The meta attribute that marks a connection's stop as coming after everything on the node has stopped.
 pub const LEAVES_EMPTY: &str = "hafen_empty";
 /// The meta attribute of an order that limits how long it tries to reach its node, in milliseconds.
 pub const CONNECT_LIMIT: &str = "hafen_patience";
-/// The meta attribute by which the host's agent gets the order for a node, as JSON without its parameters.
+/// The meta attribute that passes a node's order to the agent on the host, as JSON without the parameters.
 pub const ORDER: &str = "hafen_order";
 /// The meta attribute of a container's start that names the node inside of it.
 pub const BUNDLE_NODE: &str = "bundle_node";
-/// Begins the line by which that agent tells an `op-status` other than 0.
+/// Prefix of the line in which the agent on the host reports an `op-status` other than 0.
 pub const STATUS_LINE: &str = "op-status: ";
 
 const SERVER: &str = "hafen_server";
@@ -26,25 +26,24 @@ const CERTIFICATE: &str = "hafen_certificate";
 const CONTAINER: &str = "hafen_container";
 const SESSION: &str = "hafen_session";
 
-/// How a node is called. Every order for it carries this, so the host keeps no state of its own.
+/// The address and session for calling a node. Every order for the node carries this, so the host keeps no state of its own.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Hash, Serialize, Deserialize)]
 pub struct Link {
-    /// Its name or address.
+    /// The node's host name or address.
     pub server: String,
-    /// Its port.
     pub port: u16,
-    /// The SHA-256 of its certificate.
+    /// The SHA-256 of the node's certificate.
     pub certificate: String,
     /// The transition key of the connection's start. The node obeys only the session that connected last.
     pub session: String,
-    /// Of a bundle's node: its container. The node is called by a socket on the machine that runs that. This is the remote node that the
-    /// other fields name, or without a `server` the calling host.
+    /// For a bundle's node: its container. The node is called through a socket on the container's host, which is the remote node
+    /// that the other fields name, or the calling host if `server` is empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub container: Option<String>,
 }
 
 impl Link {
-    /// Reads it from the meta attributes of an order.
+    /// Reads a link from the meta attributes of an order.
     pub fn read(meta: impl Fn(&str) -> Option<String>) -> Option<Link> {
         let port = meta(PORT)?.parse().ok()?;
         Some(Link {
@@ -56,7 +55,7 @@ impl Link {
         })
     }
 
-    /// Adds it to an order.
+    /// Writes the link to the meta attributes of an order.
     pub fn write(self, order: &mut Execute) {
         let Link { server, port, certificate, session, container } = self;
         let pairs =
@@ -66,7 +65,7 @@ impl Link {
     }
 }
 
-/// What runs and ran on a node in one session.
+/// A node's status in one session.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Hash, Serialize, Deserialize)]
 pub struct RemoteStatus {
     /// The session.
@@ -78,17 +77,17 @@ pub struct RemoteStatus {
     pub unconfirmed: std::collections::BTreeSet<String>,
 }
 
-/// What is known of a node to which no host is connected.
+/// The known state of a node to which no host is connected.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Closed {
-    /// It runs nothing.
+    /// The node runs nothing.
     Empty {
-        /// How that is known; nothing: the cluster stopped what ran there.
+        /// The fencing proof, or `None` if the cluster stopped the node's resources.
         proof: Option<ProofLevel>,
-        /// Since when, in milliseconds since the Unix epoch.
+        /// The time since which it is empty, in milliseconds since the Unix epoch.
         wall_ms: u64,
     },
-    /// It may run anything. This was heard last.
+    /// The node may run anything. This is its last known status.
     Lost(Box<RemoteStatus>),
 }
 
@@ -104,39 +103,40 @@ impl HostId {
 }
 
 impl Execute {
-    /// Whether it is an operation of the connection to a node. The resource has the node's name.
+    /// Whether this is an operation of a node's connection resource, which has the node's name.
     #[must_use]
     pub fn is_of_connection(&self) -> bool {
         self.agent == "remote" && self.provider.as_deref() == Some("pacemaker") && self.place.is_none()
     }
 
-    /// The session that it belongs to.
+    /// The session that the order belongs to.
     #[must_use]
     pub fn session(&self) -> Option<&str> {
         self.meta.get(SESSION).map(String::as_str)
     }
 
-    /// The resource's name at the host's executor, where a clone may be on the host and on each node that it serves.
+    /// The resource's name in the host's executor. It includes the node, because a clone may run on the host and on each node
+    /// that the host serves.
     #[must_use]
     pub fn executor_name(&self) -> String {
         executor_name(&self.resource, self.place.as_deref())
     }
 }
 
-/// `web`, or `web@node`.
+/// Returns `web` for a resource on the host, or `web@node` for one on a remote node.
 #[must_use]
 pub fn executor_name(resource: &str, place: Option<&str>) -> String {
     place.map_or_else(|| resource.to_owned(), |place| format!("{resource}@{place}"))
 }
 
 impl HostStatus {
-    /// What was ordered and has not ended, on the host and on the nodes that it serves.
+    /// Returns the pending orders of the host and of the nodes that it serves.
     pub fn orders(&self) -> impl Iterator<Item = &Execute> {
         let all = std::iter::once(self).chain(self.remotes.values().map(|remote| &remote.status));
         all.flat_map(|status| status.resources.values()).flat_map(|history| history.pending.values())
     }
 
-    /// The status that an order of this host is recorded in. Nothing: its session is over.
+    /// Returns the status in which an order for this host is recorded, or `None` if the order's session has ended.
     pub fn of_order(&mut self, order: &Execute) -> Option<&mut HostStatus> {
         let Some(place) = &order.place else { return Some(self) };
         let remote = self.remotes.get_mut(place)?;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// A value that its copies share until one of them is changed. It is written and read as the value itself.
+/// A copy-on-write value: clones share it until one of them is changed. It is serialised as the plain value.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 pub struct CopyOnChange<T>(Arc<T>);
 

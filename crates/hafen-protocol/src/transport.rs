@@ -1,13 +1,12 @@
-//! Between messages and the bus's frames: encoding, fragments, reassembly, flow control.
+//! Converts between messages and the bus's frames: encoding, fragmentation, reassembly and flow control.
 //!
-//! Messages are JSON, not a binary format: in a rolling upgrade members of two versions share a view, and JSON with
-//! named fields lets the older one skip a field that it does not know and the newer one fill in one that is missing
-//! (`#[serde(default)]`). A binary format that is laid out by position does neither, and a captured frame could not
-//! be read by a person. The price, some bytes, is small beside the patchsets' XML.
+//! Messages are JSON, because members of two releases share a view in a rolling upgrade. With named fields, the older one skips a
+//! field that it does not know, and the newer one fills in a missing one (`#[serde(default)]`). A positional binary format allows
+//! neither, and a person could not read a captured frame. The extra bytes are few compared with the patchsets' XML.
 //!
-//! A message longer than a frame travels in fragments. The bus keeps a sender's frames in order, so a sender has at
-//! most one unfinished message at a time. At a change of the view both sides start afresh: what was sent in the old
-//! view is void in the new one anyway, because every message names its view.
+//! A message longer than a frame travels in fragments. The bus keeps a sender's frames in order, so a sender has at most one
+//! incomplete message at a time. Senders and receivers reset when the view changes. Every message names its view, so one from the
+//! old view would be ignored anyway.
 
 use std::collections::VecDeque;
 
@@ -18,32 +17,32 @@ use crate::message::{Envelope, Message, PROTOCOL_VERSION};
 use crate::reassembly::Reassembly;
 use crate::view::{MemberId, View, ViewId};
 
-/// No encoded message is longer (64 MiB); a full copy of the largest configuration stays well below.
+/// Size limit of an encoded message (64 MiB). A full copy of the largest configuration stays well below it.
 pub const WHOLE_MESSAGE_BYTES_MAXIMUM: usize = 64 << 20;
 
-/// Own frames on the way (sent, not yet delivered back) hold at most this many bytes (4 MiB)…
+/// Size limit of the window: this member's frames that were sent and not yet delivered back (4 MiB).
 pub const WINDOW_BYTES_MAXIMUM: usize = 4 << 20;
 
-/// … and there are at most this many of them.
+/// Limit of frames in the window.
 pub const WINDOW_FRAMES_MAXIMUM: usize = 256;
 
-/// Frames that wait for the window hold at most this many bytes: one longest message, and as much again.
+/// Size limit for the frames that wait for room in the window: twice the longest message.
 pub const QUEUE_BYTES_MAXIMUM: usize = 2 * WHOLE_MESSAGE_BYTES_MAXIMUM;
 
-/// At most this many frames wait for the window.
+/// Limit of frames that wait for room in the window.
 pub const QUEUE_FRAMES_MAXIMUM: usize = 8192;
 
-/// A message to one member, by the stream.
+/// A message to one member, sent on a stream.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum StreamMessage {
     /// The coordinator's full copy of the replicated state.
     Copy(StateCopy),
 }
 
-/// A full copy of the replicated state, and the place in the total order at which it was taken.
+/// A full copy of the replicated state, and the position in the total order at which it was taken.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct StateCopy {
-    /// The view in which it was taken. A receiver in another view ignores it.
+    /// The view in which the copy was taken. A receiver in another view ignores it.
     pub view: ViewId,
     /// The count of messages that the sender had delivered in that view when it took the copy; the receiver applies
     /// what it has buffered after this position.
@@ -52,29 +51,29 @@ pub struct StateCopy {
     pub payload: String,
 }
 
-/// Why a message was not taken.
+/// An error in queueing a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SendError {
-    /// Too much waits already. The producer must wait or drop its message.
+    /// The queue is full. The caller must wait or drop its message.
     #[error("the queue of messages to the bus is full ({bytes} bytes in {frames} frames wait)")]
     QueueFull {
-        /// Bytes that wait.
+        /// Bytes in the queue.
         bytes: usize,
-        /// Frames that wait.
+        /// Frames in the queue.
         frames: usize,
     },
-    /// It would never fit.
+    /// The message exceeds the size limit.
     #[error("a message of {bytes} bytes is longer than {WHOLE_MESSAGE_BYTES_MAXIMUM}")]
     TooLong {
-        /// Its encoded length.
+        /// The encoded length.
         bytes: usize,
     },
 }
 
-/// Reads the body of a message to all members.
+/// Decodes the body of a multicast message.
 pub type Decode = fn(&[u8]) -> serde_json::Result<Envelope>;
 
-/// One member's end of the transport. Pure: frames go in and come out as bytes.
+/// One member's end of the transport. It does no I/O: frames go in and come out as bytes.
 #[derive(Debug)]
 pub struct Transport {
     me: MemberId,
@@ -88,7 +87,7 @@ pub struct Transport {
     decode: Decode,
 }
 
-/// An own frame that was handed to the bus and was not delivered back yet.
+/// A frame of this member that was handed to the bus and not yet delivered back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Outstanding {
     number: u64,
@@ -97,7 +96,6 @@ struct Outstanding {
 }
 
 impl Transport {
-    /// A transport for this run of the daemon.
     pub fn new(me: MemberId) -> Transport {
         Transport {
             me,
@@ -112,15 +110,15 @@ impl Transport {
         }
     }
 
-    /// Reads messages in another way, which must come to the same.
+    /// Replaces the decoder. The new one must give the same results.
     pub fn decode_with(&mut self, decode: Decode) {
         self.decode = decode;
     }
 
-    /// Queues a message for all members of the view. Its frames come out of `poll_frame`.
+    /// Queues a message for all members of the view. `poll_frame` returns its frames.
     ///
     /// # Errors
-    /// When the queue is full or the message too long; nothing is queued then.
+    /// The queue is full or the message is too long. Nothing is queued then.
     pub fn send(&mut self, message: &Message, view: ViewId) -> Result<(), SendError> {
         /// An `Envelope` that borrows its message.
         #[derive(Serialize)]
@@ -157,11 +155,11 @@ impl Transport {
         Some(frame)
     }
 
-    /// Takes a delivered frame; gives a message when its last fragment has arrived. Own frames must come here too:
-    /// they open the window.
+    /// Handles a delivered frame, and returns the message if this was its last fragment. The member's own frames must be passed
+    /// too, because they free room in the window.
     ///
     /// # Errors
-    /// When the bytes are none of this transport's. The frame is dropped, and the sender's unfinished message with it.
+    /// The frame or message is invalid. The frame is dropped, together with the sender's incomplete message.
     pub fn receive(&mut self, from: MemberId, bytes: &[u8]) -> Result<Option<Envelope>, GarbageError> {
         if from == self.me {
             self.open_window(bytes);
@@ -169,18 +167,15 @@ impl Transport {
         take(&mut self.multicasts, from, bytes, self.decode)
     }
 
-    /// The frames of a message to one member, to be handed to the bus in this order.
-    ///
-    /// # Errors
-    /// When the message is too long.
+    /// Encodes a message to one member. The frames must be handed to the bus in this order. Fails if the message is too long.
     pub fn stream_frames(&mut self, message: &StreamMessage) -> Result<Vec<Vec<u8>>, SendError> {
         self.encode(message)
     }
 
-    /// Takes a frame of a stream; gives a message when its last fragment has arrived.
+    /// Handles a frame of a stream, and returns the message if this was its last fragment.
     ///
     /// # Errors
-    /// When the bytes are none of this transport's. The frame is dropped, and the sender's unfinished message with it.
+    /// The frame or message is invalid. The frame is dropped, together with the sender's incomplete message.
     pub fn receive_stream(
         &mut self,
         from: MemberId,
@@ -189,13 +184,13 @@ impl Transport {
         take(&mut self.streams, from, bytes, |body| serde_json::from_slice(body))
     }
 
-    /// Starts afresh for a new view: drops unfinished messages of all senders and what waits in the own queue (it was
-    /// meant for the old view, and would be ignored), and opens the window (what was on the way may be lost).
+    /// Resets for a new view. Drops the incomplete messages of all senders, and the queue, whose messages are for the old view
+    /// and would be ignored. Empties the window, since frames in flight may be lost.
     pub fn view_changed(&mut self, _view: &View) {
         self.reset();
     }
 
-    /// Starts afresh because the bus was lost.
+    /// Drops the queue, the window and all incomplete messages, as after a loss of the bus.
     pub fn reset(&mut self) {
         self.queue.clear();
         self.queue_bytes = 0;
@@ -205,12 +200,12 @@ impl Transport {
         self.streams.clear();
     }
 
-    /// Bytes that wait for the window.
+    /// Bytes that wait for room in the window.
     pub fn queued_bytes(&self) -> usize {
         self.queue_bytes
     }
 
-    /// Own bytes that are on the way.
+    /// Bytes that were sent and not yet delivered back.
     pub fn window_bytes(&self) -> usize {
         self.window_bytes
     }
@@ -233,8 +228,8 @@ impl Transport {
             .collect())
     }
 
-    /// An own frame came back: it and all before it are no longer on the way (the bus keeps the order). A frame that
-    /// is not in the window is one of an earlier view.
+    /// Removes a delivered frame of this member from the window, with all earlier ones, since the bus keeps the order. A frame
+    /// that is not in the window belongs to an earlier view.
     fn open_window(&mut self, bytes: &[u8]) {
         let Ok(fragment) = Fragment::parse(bytes) else { return };
         let same = |own: &Outstanding| own.number == fragment.number && own.index == fragment.index;
@@ -261,7 +256,7 @@ fn take<T>(
     }
 }
 
-/// The version that a greeting claims. Of all that may change, this place in a greeting does not.
+/// Extracts the protocol version from a hello. This field has the same path in every version.
 fn protocol_of(body: &[u8]) -> Option<u32> {
     let envelope: serde_json::Value = serde_json::from_slice(body).ok()?;
     let version = envelope.pointer("/message/Hello/protocol")?.as_u64()?;

@@ -1,4 +1,6 @@
-//! Members, views and deliveries: what an engine of the bus gives to a node, and takes from it.
+//! Members, views and deliveries: the interface between a node and a bus implementation. A host, a run of its daemon, a ring and
+//! a view each have their own ID. Without that, a restarted daemon could be taken for its predecessor, or a message from an old
+//! view for a current one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -16,35 +18,33 @@ impl fmt::Display for HostId {
     }
 }
 
-/// Tells one run of a host's daemon from the next one: higher is later on the same host.
+/// Identifies one run of a host's daemon. A later run on the same host has a higher number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Incarnation(pub u64);
 
-/// One process in the group: a host's daemon in one of its runs.
+/// A process in the group: one run of a host's daemon.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct MemberId {
-    /// The host that the process runs on.
     pub host: HostId,
-    /// Which run of the daemon.
     pub incarnation: Incarnation,
 }
 
-/// Names one ring of hosts. A later ring has a higher sequence.
+/// Identifies a ring of hosts. A later ring has a higher sequence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RingId {
     /// Grows with every change of the ring that this host takes part in.
     pub sequence: u64,
-    /// The host that formed the ring: two halves of a partition may reach the same sequence.
+    /// The host that formed the ring. It is needed because two partitions may reach the same sequence.
     pub representative: HostId,
 }
 
-/// Who is in the group, as agreed by all of its members.
+/// The membership of the group, as agreed by all of its members.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct View {
-    /// The ring of hosts below this view.
+    /// The ring that this view belongs to.
     pub ring: RingId,
-    /// Counts the views of one ring (a process may come or go while the ring stays).
+    /// The view's number within its ring. A process may join or leave while the ring stays.
     pub sequence: u64,
     /// The hosts in the ring, whether or not a daemon runs on them.
     pub hosts: BTreeSet<HostId>,
@@ -53,12 +53,12 @@ pub struct View {
 }
 
 impl View {
-    /// The name of the view: equal on all members that share it, and on no others.
+    /// The view's ID, which is equal on all members that share the view, and on no others.
     pub fn id(&self) -> ViewId {
         ViewId { ring: self.ring, sequence: self.sequence }
     }
 
-    /// Whether this very run of the daemon is in the group.
+    /// Whether exactly this run of the daemon is in the group.
     pub fn contains(&self, member: MemberId) -> bool {
         self.members.get(&member.host) == Some(&member.incarnation)
     }
@@ -69,71 +69,62 @@ impl View {
     }
 }
 
-/// The name of a view.
+/// Identifies a view.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ViewId {
-    /// The ring of hosts below.
     pub ring: RingId,
-    /// The view's number in that ring.
+    /// The view's number within its ring.
     pub sequence: u64,
 }
 
-/// What an engine gives to its node. Everything but `Quorum` and `Stream` is in the total order.
+/// An event that the bus delivers to its node. Views and messages are in the total order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Delivery {
     /// The membership changed. Messages that follow were sent by members of this view (but may have been sent
     /// before their sender knew of it).
     View(View),
-    /// Whether the hosts of a ring have quorum; it comes before or after the view that it belongs to.
-    Quorum {
-        /// The ring that is meant.
-        ring: RingId,
-        /// Whether it has quorum.
-        quorate: bool,
-    },
-    /// A message of a member, in the total order; one's own messages come back this way too.
+    /// The quorum status of a ring. It may arrive before or after the ring's view.
+    Quorum { ring: RingId, quorate: bool },
+    /// A member's message, in the total order. The sender gets its own messages this way too.
     Message {
-        /// Who sent it.
         from: MemberId,
         /// At most `MESSAGE_BYTES_MAXIMUM`.
         bytes: Vec<u8>,
     },
-    /// A message to this member alone, in its sender's order, outside of the total order. It arrives while this
-    /// member is in the view that the engine had given the sender last when it sent (the engine holds it back until
-    /// then), or never. A sender that lags behind its engine should name the view that it means in the message.
+    /// A message to this member alone, in its sender's order but outside the total order. It arrives in the view that the bus had
+    /// last given to the sender, or never. The bus holds it back until this member is in that view. A sender that lags behind its
+    /// bus should name the intended view in the message.
     Stream {
-        /// Who sent it.
         from: MemberId,
         /// At most `MESSAGE_BYTES_MAXIMUM`.
         bytes: Vec<u8>,
     },
-    /// The configured hosts (Corosync's node list): number and name. It comes before the first view, and again whenever
-    /// the list has changed; not in the total order. The engine `local` never gives it.
+    /// The configured hosts (Corosync's node list), with their names. It arrives before the first view and after every change,
+    /// outside the total order. The `local` bus never sends it.
     Hosts(BTreeMap<HostId, String>),
-    /// The engine has lost its substrate (the hub or Corosync died): no view is known until the next one arrives.
+    /// The bus is lost, because the hub or Corosync died. No view is known until the next one arrives.
     Lost {
-        /// What was lost, by name.
+        /// A description of what was lost.
         reason: String,
     },
 }
 
-/// What a node gives to its engine.
+/// A request from a node to its bus.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Transmission {
     /// To all members of the view, in the total order.
     Multicast(Vec<u8>),
-    /// To one member, by the stream.
+    /// To one member, on a stream.
     Stream {
-        /// The receiver.
         to: MemberId,
         /// At most `MESSAGE_BYTES_MAXIMUM`.
         bytes: Vec<u8>,
     },
-    /// A human has proven these hosts off: whoever waits for them to have quorum waits no more.
+    /// An operator has confirmed that these hosts are off, so quorum must stop waiting for them.
     ProceedWithout(BTreeSet<HostId>),
-    /// Leave the group in good order.
+    /// Leaves the group cleanly.
     Leave,
 }
 
-/// No message on the bus is longer (1 MiB); what is longer travels in fragments.
+/// Size limit of a message on the bus (1 MiB). A longer one travels in fragments.
 pub const MESSAGE_BYTES_MAXIMUM: usize = 1 << 20;

@@ -1,4 +1,5 @@
-//! What is known of fence agents: their kind by name, their abilities by their metadata.
+//! The capabilities of fence agents: the kind follows from the name, and the actions from the metadata. The kind limits what a
+//! success proves. Without that limit, an agent such as `null` or `ssh` could pass a running host as fenced.
 
 use std::collections::BTreeSet;
 
@@ -8,18 +9,18 @@ use hafen_engine::wire::FenceOperation;
 use hafen_node::fence_devices::WATCHDOG_AGENT;
 use hafen_protocol::message::{FenceDevice, ProofLevel};
 
-/// How a device is used.
+/// The kind of a fence device, which decides its steps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// Its state can be read back.
+    /// An agent of fence-agents. The target's power status can be read back.
     FenceAgents,
-    /// One command, and its word.
+    /// A plugin of cluster-glue. Its exit code is the only evidence.
     External,
-    /// A human does it.
+    /// An operator resets the host.
     Human,
     /// Nothing is done.
     Null,
-    /// The target's own watchdog: only time has to pass.
+    /// The target's own watchdog: fencing only waits for its timeout.
     Watchdog,
 }
 
@@ -35,10 +36,10 @@ impl Kind {
     }
 }
 
-/// The most that a success of this device proves.
+/// The strongest proof that a success of this device gives.
 pub(crate) fn proof_maximum(device: &FenceDevice) -> ProofLevel {
     match (Kind::of(device), device.agent.as_str()) {
-        // They ask the host itself, which may not be able to answer, or nobody.
+        // `null` does nothing, and `ssh` relies on the target itself, which may be unable to respond.
         (Kind::Null, _) | (_, "ssh" | "external/ssh") => ProofLevel::None,
         (Kind::Human, _) => ProofLevel::Human,
         (Kind::FenceAgents, _) => ProofLevel::OffVerified,
@@ -46,15 +47,15 @@ pub(crate) fn proof_maximum(device: &FenceDevice) -> ProofLevel {
     }
 }
 
-/// What an agent's metadata tells.
+/// An agent's capabilities, from its metadata.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct AgentFacts {
     actions: BTreeSet<String>,
-    /// Which parameter names the target; nothing: the agent knows none.
+    /// The parameter that names the target, or `None` if the agent has none.
     argument: Option<&'static str>,
-    /// Its `on` gives hosts their access back, without being asked.
+    /// Whether the agent's `on` is automatic: it restores a host's access without a request (unfencing).
     pub(crate) unfences: bool,
-    /// That has to be run by the host itself.
+    /// Whether `on` must run on the target itself.
     pub(crate) on_target: bool,
 }
 
@@ -69,14 +70,14 @@ impl AgentFacts {
         }
     }
 
-    /// Whether it knows an action.
+    /// Whether the agent supports an action.
     pub(crate) fn has(&self, action: &str) -> bool {
         self.actions.contains(action)
     }
 }
 
-/// A run of a device's agent; its action is empty. What names the target is decided here: `pcmk_host_argument`, else what the
-/// agent says that it knows.
+/// Builds an operation of a device's agent, with an empty action. The parameter that names the target is `pcmk_host_argument`, or
+/// else the one from the agent's metadata.
 pub(crate) fn operation(
     device: &FenceDevice,
     facts: Option<&AgentFacts>,

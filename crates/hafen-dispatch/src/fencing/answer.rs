@@ -6,7 +6,7 @@ use hafen_protocol::message::FENCE_ANSWER_BYTES_MAXIMUM;
 
 use super::{STATUS_OFF, STATUS_ON, Step};
 
-/// What an agent said, for a sentence.
+/// Describes a failure: the exit status, and the agent's exit reason or standard error.
 pub(super) fn said(end: &End) -> String {
     let reason = end.exit_reason.clone().unwrap_or_default();
     let reason = if reason.trim().is_empty() { end.stderr.clone() } else { reason };
@@ -16,7 +16,7 @@ pub(super) fn said(end: &End) -> String {
     }
 }
 
-/// What an agent answered, for the record.
+/// Describes a step's result for the fencing history.
 pub(super) fn answer(end: &End, step: Step) -> String {
     match (step, end.op_status, end.rc.0) {
         (Step::Status, OpStatus::Done, STATUS_OFF) => "off".to_owned(),

@@ -1,4 +1,5 @@
-//! All looks at fence devices: what is learned when the configuration changes, drills on demand, and drills again and again.
+//! Manages this host's checks of fence devices, which switch nothing. After a configuration change, they find out which hosts
+//! each device can fence. Drills, on request and periodic, find a broken device before a recovery depends on it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,35 +12,35 @@ use hafen_protocol::message::StateVersion;
 use super::agent::AgentFacts;
 use super::look::{Found, Look, Looked, Purpose};
 
-/// Drills that clients wait for, at most.
+/// Limit of concurrent drills.
 const DRILLS_MAXIMUM: usize = 16;
 
-/// What is to be done after something happened.
+/// An action for the dispatcher.
 #[derive(Debug)]
 pub(crate) enum Todo {
     /// Run this agent.
     Run(Box<FenceOperation>),
     /// Ask the executor for an agent's metadata.
     Describe(String),
-    /// Tell the node what a device told.
+    /// Report a device's capabilities and targets to the node.
     Learned { device: String, knowledge: DeviceKnowledge },
     /// A drill ended.
     Drilled { request: Option<u64>, checks: Vec<FenceCheck> },
 }
 
-/// A drill under way.
+/// A drill in progress.
 #[derive(Debug)]
 struct Drill {
-    /// The client's request; none for one that time brought.
+    /// The client's request, or `None` for a periodic drill.
     request: Option<u64>,
     looks: BTreeSet<u64>,
     checks: Vec<FenceCheck>,
 }
 
-/// All looks of this host.
+/// The device checks and drills of this host.
 #[derive(Debug, Default)]
 pub(crate) struct Drills {
-    /// What agents said of themselves; nothing where they could not.
+    /// The capabilities of each agent, or `None` if its metadata could not be read.
     agents: BTreeMap<String, Option<AgentFacts>>,
     asked: BTreeSet<String>,
     version: Option<StateVersion>,
@@ -52,23 +53,23 @@ pub(crate) struct Drills {
 }
 
 impl Drills {
-    /// What is known of agents.
+    /// Returns the known capabilities, by agent.
     pub(crate) fn facts(&self) -> BTreeMap<String, AgentFacts> {
         let known = self.agents.iter().filter_map(|(agent, facts)| Some((agent.clone(), facts.clone()?)));
         known.collect()
     }
 
-    /// Whether devices were last learned from another configuration.
+    /// Whether the devices were last queried for a different version of the configuration.
     pub(crate) fn is_of_other(&self, version: StateVersion) -> bool {
         self.version != Some(version)
     }
 
-    /// A new configuration has the same devices.
+    /// Records that a new version of the configuration has the same devices.
     pub(crate) fn unchanged_in(&mut self, version: StateVersion) {
         self.version = Some(version);
     }
 
-    /// The configuration has changed: these are its devices now.
+    /// Begins to query the devices of a changed configuration.
     pub(crate) fn configured(
         &mut self,
         version: StateVersion,
@@ -91,7 +92,7 @@ impl Drills {
         todo
     }
 
-    /// An agent described itself, or could not.
+    /// Handles an agent's metadata, or the failure to get it.
     pub(crate) fn described(&mut self, agent: &str, metadata: Result<&str, &str>, here: &str) -> Vec<Todo> {
         let facts =
             metadata.ok().and_then(|xml| AgentMetadata::parse(xml).ok()).map(|data| AgentFacts::of(&data));
@@ -103,7 +104,7 @@ impl Drills {
         todo
     }
 
-    /// What a device's agent tells of it.
+    /// Reports the unfencing properties that a device has from its agent's metadata.
     fn told_by(&mut self, check: &DeviceCheck) -> Option<Todo> {
         let facts = self.agents.get(&check.device.agent)?.as_ref()?;
         let knowledge = self.knowledge.entry(check.device.id.clone()).or_default();
@@ -111,7 +112,7 @@ impl Drills {
         Some(Todo::Learned { device: check.device.id.clone(), knowledge: knowledge.clone() })
     }
 
-    /// Looks at the devices whose targets are to be learned and whose agents are known.
+    /// Queries the devices whose targets are unknown, once the metadata requests for their agents are answered.
     fn learn(&mut self, here: &str) -> Vec<Todo> {
         let (ready, later): (Vec<_>, Vec<_>) = std::mem::take(&mut self.to_learn)
             .into_iter()
@@ -119,7 +120,7 @@ impl Drills {
         self.to_learn = later;
         let mut todo = Vec::new();
         for check in ready {
-            // What is found at once is that there is nothing to find.
+            // A check that ends without running an agent has found no targets.
             if let (_, Looked::Run(operation)) = self.look(check, here, Purpose::Learn) {
                 todo.push(Todo::Run(operation));
             }
@@ -127,7 +128,7 @@ impl Drills {
         todo
     }
 
-    /// Begins a look, which is kept while it goes on.
+    /// Begins a check of one device, and keeps it while it is in progress.
     fn look(&mut self, check: DeviceCheck, here: &str, purpose: Purpose) -> (u64, Looked) {
         self.last_number += 1;
         let number = self.last_number;
@@ -139,10 +140,8 @@ impl Drills {
         (number, looked)
     }
 
-    /// Looks at all devices, or at those for one target. `request`: who waits for it.
-    ///
-    /// # Errors
-    /// Too many drills are under way.
+    /// Begins a drill of all devices, or of those for the target `only`. `request` is the client's request, if any. Fails if too
+    /// many drills are in progress.
     pub(crate) fn drill(
         &mut self,
         request: Option<u64>,
@@ -174,12 +173,12 @@ impl Drills {
         Ok(todo)
     }
 
-    /// Whether a drill that time brought is under way.
+    /// Whether a periodic drill is in progress.
     pub(crate) fn is_drilling(&self) -> bool {
         self.drills.iter().any(|drill| drill.request.is_none())
     }
 
-    /// A step ended at the executor; nothing: it is none of these looks.
+    /// Handles a step's result. Returns `None` if the step belongs to none of these checks.
     pub(crate) fn step_ended(&mut self, id: &str, end: &End) -> Option<Vec<Todo>> {
         let look = self.looks.iter_mut().find(|look| look.operation_id() == id)?;
         let number = look.number;
@@ -189,14 +188,14 @@ impl Drills {
         })
     }
 
-    /// A step could not be run.
+    /// Handles a step that could not be run. Returns `None` if it belongs to none of these checks.
     pub(crate) fn step_lost(&mut self, id: &str, reason: &str) -> Option<Vec<Todo>> {
         let look = self.looks.iter_mut().find(|look| look.operation_id() == id)?;
         let (number, found) = (look.number, look.step_lost(reason));
         Some(self.found(number, found))
     }
 
-    /// The executor is lost: what was under way is told as failed, and all is learned anew.
+    /// Handles the loss of the executor: checks in progress fail, and all devices will be queried again.
     pub(crate) fn lost(&mut self, reason: &str) -> Vec<Todo> {
         self.asked.clear();
         self.version = None;
@@ -224,7 +223,7 @@ impl Drills {
         Some(Todo::Learned { device: found.device.clone(), knowledge: knowledge.clone() })
     }
 
-    /// The drills whose last look has ended.
+    /// Removes and reports the drills whose last check has ended.
     fn drilled(&mut self) -> Vec<Todo> {
         let (done, open): (Vec<_>, Vec<_>) =
             std::mem::take(&mut self.drills).into_iter().partition(|drill| drill.looks.is_empty());
@@ -237,7 +236,7 @@ impl Drills {
     }
 }
 
-/// What an operator is told of devices that did not answer as they must.
+/// Returns a warning for the operator for each failed check.
 pub(crate) fn failures(checks: &[FenceCheck]) -> Vec<String> {
     let failed = checks.iter().filter(|check| !check.succeeded);
     let sentence = |check: &FenceCheck| {

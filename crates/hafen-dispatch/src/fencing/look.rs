@@ -1,4 +1,6 @@
-//! A look at one fence device: `monitor`, the hosts that it lists, and the status of each host that it would fence.
+//! A check of one fence device: `monitor`, the hosts that it lists, and the status of each host that it would fence. The result
+//! can exclude the device from fencing a host. A device that is merely unreachable must not be excluded, or a host could be left
+//! with no device.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,29 +12,29 @@ use hafen_protocol::client::FenceCheck;
 use super::agent::{self, AgentFacts, Kind};
 use super::{STATUS_OFF, STATUS_ON, beginning, said};
 
-/// The longest that one answer is waited for, in milliseconds: a look must not keep a device busy.
+/// Upper limit for the timeout of each step, so that a check does not keep a device busy.
 const ANSWER_TIMEOUT_MS: u64 = 20_000;
-/// Before the ids of its operations, so that nobody takes them for a fencing.
+/// Prefix of a check's operation ids, which distinguishes them from those of a fencing.
 const ID_PREFIX: &str = "look";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Step {
     Monitor,
     List,
-    /// Of the target with this number.
+    /// The status of the target with this index.
     Status(usize),
 }
 
-/// What is looked for.
+/// The purpose of a check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Purpose {
-    /// Whom the device can fence.
+    /// Find out which hosts the device can fence.
     Learn,
-    /// Whether it would work, for these targets or for all.
+    /// Test whether the device would work, for this target or for all.
     Drill(Option<String>),
 }
 
-/// A look under way.
+/// A check of one device in progress.
 #[derive(Debug)]
 pub(crate) struct Look {
     pub(crate) number: u64,
@@ -41,22 +43,22 @@ pub(crate) struct Look {
     here: String,
     purpose: Purpose,
     step: Step,
-    /// The names that the device listed, in lower case; none: it did not.
+    /// The names that the device listed, in lower case, or `None` without a successful `list`.
     listed: Option<BTreeSet<String>>,
     able: BTreeMap<String, bool>,
     checks: Vec<FenceCheck>,
 }
 
-/// What a look found.
+/// The result of a check.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Found {
     pub(crate) device: String,
-    /// Whether it can fence a host, by name in lower case, where that was found out.
+    /// Whether the device can fence a host, by host name in lower case. Hosts for which that is unknown are missing.
     pub(crate) targets: BTreeMap<String, bool>,
     pub(crate) checks: Vec<FenceCheck>,
 }
 
-/// A look goes on, or has ended.
+/// The next operation of a check, or its result.
 #[derive(Debug)]
 pub(crate) enum Looked {
     Run(Box<FenceOperation>),
@@ -96,7 +98,7 @@ impl Look {
         (look, looked)
     }
 
-    /// The id of the step under way.
+    /// The id of the current step.
     pub(crate) fn operation_id(&self) -> String {
         let step = match self.step {
             Step::Monitor => "monitor".to_owned(),
@@ -106,17 +108,16 @@ impl Look {
         format!("{ID_PREFIX}/{}/{}/{step}", self.number, self.check.device.id)
     }
 
-    /// A step ended.
     pub(crate) fn step_ended(&mut self, end: &End) -> Looked {
         let rc = (end.op_status == OpStatus::Done).then_some(end.rc.0);
         let is_drill = self.purpose != Purpose::Learn;
         match self.step.clone() {
             Step::Monitor => {
-                // A device of one host tells by 2 that it is off.
+                // A device for a single host exits with 2 if that host is off.
                 let succeeded = matches!(rc, Some(0 | STATUS_OFF));
                 self.note("monitor", None, succeeded, &self.words(succeeded, end), end.exec_time_ms);
                 if !succeeded {
-                    // What it says beyond would say the same, and take as long.
+                    // Further steps would fail in the same way, and take as long.
                     return Looked::Found(self.found());
                 }
             }
@@ -131,7 +132,7 @@ impl Look {
         self.go_to(next)
     }
 
-    /// A step could not be run.
+    /// Ends the check with a failure, because a step could not be run.
     pub(crate) fn step_lost(&mut self, reason: &str) -> Found {
         self.note("monitor", None, false, reason, 0);
         self.found()
@@ -168,7 +169,7 @@ impl Look {
         if finds_out {
             self.able.insert(uname.to_ascii_lowercase(), succeeded);
         }
-        // What only finds out whom it can fence may well say no.
+        // If `status` serves to find the device's targets, a failure only means that this host is not one.
         if is_drill && (succeeded || !finds_out) {
             let answer = match rc {
                 Some(STATUS_ON) => "on".to_owned(),
@@ -207,7 +208,7 @@ impl Look {
         }
     }
 
-    /// The next step worth taking.
+    /// Returns the next step that the check needs, if any.
     fn after(&self, step: &Step) -> Option<Step> {
         let is_drill = self.purpose != Purpose::Learn;
         let reads_back = Kind::of(&self.check.device) == Kind::FenceAgents;
@@ -271,7 +272,7 @@ impl Look {
     }
 
     fn found(&mut self) -> Found {
-        // A device that failed its list and every status is out of reach. That must not exclude it from later fencings.
+        // A device that failed its list and every status is unreachable. That must not exclude it from later fencings.
         let list_failed = self.check.kind == CheckKind::Default && self.has("list") && self.listed.is_none();
         if list_failed && !self.able.values().any(|is_able| *is_able) {
             self.able.clear();

@@ -6,7 +6,8 @@ use hafen_protocol::Now;
 use super::{Fencing, Step, agent};
 
 impl Fencing {
-    /// Under which name the device keeps its settings for the step: a reboot by one device has the time of a reboot.
+    /// The action whose timeout and retries apply to the current step. In a reboot by a single device, `off` uses those of
+    /// `reboot`.
     pub(super) fn word(&self) -> &'static str {
         let is_reboot = self.start.action == "reboot" && !self.is_shared_level();
         match self.step {
@@ -15,7 +16,7 @@ impl Fencing {
         }
     }
 
-    /// What is left of the device's time, in milliseconds. Reading back has what `off` left.
+    /// The remaining time of the device's timeout. Status requests share the timeout of `off` or `reboot`.
     pub(super) fn left_ms(&self, now: Now) -> u64 {
         let is_reboot = self.start.action == "reboot" && !self.is_shared_level();
         let word = match self.step {
@@ -28,7 +29,7 @@ impl Fencing {
         own_ms.saturating_sub(now.monotonic_ms.saturating_sub(self.device_began_ms))
     }
 
-    /// The step as the executor takes it; none without a device or time.
+    /// Builds the executor's operation for the current step. Returns `None` if there is no device or no time left.
     pub(super) fn operation(&self, now: Now) -> Option<FenceOperation> {
         let device = self.device()?;
         let timeout_ms = self.left_ms(now);

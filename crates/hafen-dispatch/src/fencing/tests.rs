@@ -1,4 +1,4 @@
-//! Fencings, looks and drills, played against exit statuses.
+//! Tests of fencings, device checks and drills, with scripted exit statuses.
 
 mod checks;
 
@@ -24,7 +24,7 @@ fn device_of(agent: &str, id: &str) -> FenceDevice {
     }
 }
 
-/// Levels as text: `a+b c` are two levels. The agent is the letters before a digit, if there is one: `null1`.
+/// Parses levels from text: `a+b c` is two levels. An id without its trailing digits selects the agent, as in `null1`.
 fn levels(text: &str) -> Vec<Vec<FenceDevice>> {
     let device = |id: &str| match id.trim_end_matches(|letter: char| letter.is_ascii_digit()) {
         "null" => device_of("null", id),
@@ -87,7 +87,7 @@ fn ended(operation: &FenceOperation, rc: u8, op_status: OpStatus) -> AgentResult
     AgentResult { sequence: 1, operation: operation.clone(), end: end(rc, op_status) }
 }
 
-/// What was run, and what was told.
+/// The operations that a fencing ran, and the results that it reported.
 #[derive(Debug, Default)]
 struct Played {
     ran: Vec<String>,
@@ -97,7 +97,7 @@ struct Played {
     left: Option<String>,
 }
 
-/// Plays exit statuses against a fencing.
+/// Runs a fencing whose agents exit with `codes`, in order.
 fn play(start: FenceStart, agents: BTreeMap<String, AgentFacts>, codes: &[u8]) -> Played {
     let (mut fencing, mut next) = Fencing::begin(start, agents, at(0));
     let mut played = Played::default();

@@ -1,4 +1,5 @@
-//! What follows from the end of a run.
+//! Handles the end of an agent's run. A result is recorded in the journal before it is sent, so that a crash of the daemon or
+//! executor does not lose it. A recurring operation reports only its first result and changes.
 
 use crate::{AgentClass, OcfExitCode, OpStatus};
 
@@ -37,7 +38,7 @@ impl Engine {
             let since = end.started_at_seconds;
             self.finish_operation(Some(number), run.call_id, operation, end, (run.queue_time_ms, since));
             if void {
-                // The resource is elsewhere now; had the migration failed, it would be here, and still be looked after.
+                // The resource has moved away. After a failed migration it would still be here, and need its monitors.
                 self.cancel_all_recurring(&resource);
             }
             return;
@@ -45,7 +46,8 @@ impl Engine {
         self.recurring_ended(now, number, run.call_id, run.queue_time_ms, operation, end);
     }
 
-    /// A new agent may not see what the previous one has started. If its probe finds no running resource, that one is asked.
+    /// Returns a second probe with the previous agent, if a new agent's probe found no running resource. The new agent may not
+    /// see what the previous one started.
     fn second_probe(&self, probe: &Operation, end: &End) -> Option<Operation> {
         if probe.task != "monitor" || end.finds_running() {
             return None;
@@ -91,7 +93,8 @@ impl Engine {
         }
     }
 
-    /// `times`: how long the operation waited in milliseconds, and the last change of its return code in seconds since 1970.
+    /// Records and sends an operation's result. `times` is its queue time in milliseconds, and the last change of its return code
+    /// in seconds since the Unix epoch.
     pub(super) fn finish_operation(
         &mut self,
         run: Option<u64>,
@@ -137,15 +140,15 @@ impl AnyResult {
 }
 
 impl Operation {
-    /// Whether the operation is run even if the journal cannot take it, for want of space.
+    /// Whether the operation runs even if the journal cannot be written, as on a full disk.
     ///
-    /// A start that nobody remembers could become a second one after a crash: it is refused. A stop that is refused gets the
-    /// whole host fenced, and a monitor that is refused hides a failure; run twice, both do no harm.
+    /// An unrecorded start could lead to a second one after a crash, so it is refused. A refused stop would get the whole host
+    /// fenced, and a refused monitor would hide a failure. Both are harmless to repeat.
     pub fn may_run_unrecorded(&self) -> bool {
         matches!(self.task.as_str(), "stop" | "demote" | "monitor") || self.agent.class == AgentClass::Stonith
     }
 
-    /// Whether it makes the host run something that others take over when it is lost.
+    /// Whether the operation brings up something that other hosts take over if this host is lost.
     pub fn begins_something(&self) -> bool {
         matches!(self.task.as_str(), "start" | "promote" | "migrate_from")
             && self.agent.class != AgentClass::Stonith
@@ -153,7 +156,7 @@ impl Operation {
 }
 
 impl End {
-    /// An end without output that took no time.
+    /// Creates a result without output or duration.
     pub fn bare(rc: OcfExitCode, op_status: OpStatus, exit_reason: Option<String>, now: Now) -> Self {
         let (stdout, stderr) = (String::new(), String::new());
         Self {
@@ -167,7 +170,7 @@ impl End {
         }
     }
 
-    /// The end of an operation that was not begun because the journal did not take it.
+    /// Creates the result of an operation that did not run because the journal could not be written.
     pub fn not_recorded(reason: &str, now: Now) -> Self {
         let reason = format!("not begun, because the executor's journal cannot be written: {reason}");
         Self::bare(OcfExitCode::ERROR, OpStatus::Error, Some(reason), now)
@@ -177,7 +180,7 @@ impl End {
         self.op_status == OpStatus::Done && matches!(self.rc, OcfExitCode::OK | OcfExitCode::PROMOTED)
     }
 
-    /// Whether a probe says that the resource is stopped, or cannot run with this agent at all.
+    /// Whether a probe found the resource stopped, or unable to run with this agent at all.
     pub(crate) fn finds_nothing(&self) -> bool {
         use OcfExitCode as Code;
         matches!(

@@ -1,11 +1,12 @@
-//! What begins now.
+//! Starts the operations and fencings that are due. A resource runs one operation at a time, so its results arrive in the order
+//! in which they took effect. The limit of concurrent runs does not apply to fencings, so busy agents cannot delay them.
 
 use crate::{AgentClass, OcfExitCode, OpStatus};
 
 use super::{Engine, Now, Output, Run};
 use crate::wire::{End, Operation, OperationKey};
 
-/// What a resource does next.
+/// A resource's next operation: a position in its queue, or the key of a recurring one.
 enum Next {
     Queued(usize),
     Recurring((String, u64)),
@@ -26,7 +27,7 @@ impl Engine {
         }
     }
 
-    /// Resources of which something can begin, those that have waited longest first.
+    /// Returns the idle resources that have an operation due, longest waiting first.
     fn due_resources(&self, now: Now) -> Vec<String> {
         if self.runs.len() >= self.concurrent_runs_limit {
             return Vec::new();
@@ -56,7 +57,7 @@ impl Engine {
         number
     }
 
-    /// An operation that was asked for goes before those that recur.
+    /// Selects a resource's next operation. One-time operations go before recurring ones.
     fn next_of(&self, name: &str, now: Now) -> Option<Next> {
         let resource = self.resources.get(name).filter(|resource| resource.running.is_none())?;
         if let Some(position) =
@@ -101,7 +102,7 @@ impl Engine {
         }
     }
 
-    /// A probe of a fence device asks whether it was started here: no agent knows that.
+    /// Answers the probe of a fence device from the history, since no agent knows whether the device was started on this host.
     fn end_without_agent(&self, operation: &Operation, now: Now) -> Option<End> {
         if operation.agent.class != AgentClass::Stonith
             || operation.task != "monitor"

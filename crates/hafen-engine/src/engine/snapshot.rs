@@ -1,4 +1,5 @@
-//! What the executor tells a daemon that asks for everything.
+//! Builds the reply to `Request::List`: all pending operations and fencings, then the last results in order of their sequence
+//! numbers. A daemon that connects learns from it which operations the executor has already accepted.
 
 use super::{Engine, Output, SNAPSHOT_PART_LENGTH};
 use crate::wire::{Event, KnownOperation};

@@ -1,4 +1,4 @@
-//! The engine alone, with time and agents played by the tests.
+//! Tests of the engine alone, with simulated time and agents.
 
 use super::*;
 use crate::AgentName;
@@ -34,7 +34,7 @@ struct Bench {
     engine: Engine,
     journal: Vec<Record>,
     disk_is_full: bool,
-    /// Runs under way: number and what is run.
+    /// Runs in progress: number and description.
     runs: Vec<(u64, String)>,
     events: Vec<Event>,
     ended: bool,
@@ -90,7 +90,7 @@ impl Bench {
         self.engine.handle(now, Input::Started(run, agent));
     }
 
-    /// What the engine knows is what the journal tells, and what a rewritten journal tells.
+    /// Asserts that the engine's state equals the fold of the journal, and of a rewritten journal.
     fn check(&self) {
         if self.disk_is_full {
             return;
@@ -111,7 +111,7 @@ impl Bench {
         self.handle(at(now_ms), Input::Request(Request::Execute(operation)));
     }
 
-    /// The run of this name ends.
+    /// Ends the run with this description.
     fn end(&mut self, now_ms: u64, what: &str, end: End) {
         let position = self.runs.iter().position(|(_, name)| name == what);
         let (run, _) =
@@ -405,7 +405,7 @@ fn what_runs_is_stopped_as_it_was_started() {
             .collect();
         stops.join(" ")
     };
-    // A parameter was changed; the resource is no longer configured; it was changed without a restart.
+    // Cases: a parameter was changed, the resource was deleted, or it was changed without a restart.
     for (before, configured, expected) in [
         (vec![with("start", "old", "1")], "new", "old"),
         (vec![with("start", "old", "1")], "", "old"),

@@ -1,87 +1,84 @@
-//! When the watchdog is armed, fed and disarmed.
+//! Decides when the watchdog is armed, fed and disarmed. If other hosts rely on the watchdog, starts are refused until it is
+//! armed with a short enough timeout. Otherwise they could take over a resource that still runs here. A watchdog that cannot be
+//! stopped is fed even when no host relies on it, since it would reset a healthy host.
 
 use super::Wish;
 
-/// How often it is fed within its timeout.
+/// The number of feeds within one timeout.
 const FEEDS_PER_TIMEOUT: u64 = 5;
 /// The shortest pause between two feeds, in milliseconds.
 const FEED_PAUSE_MINIMUM_MS: u64 = 100;
-/// The longest pause between two feeds, in milliseconds. Also the pause where the timeout is not known.
+/// The longest pause between two feeds. It is also used if the timeout is unknown.
 const FEED_PAUSE_MAXIMUM_MS: u64 = 1_000;
-/// The pause before something is tried again after a failure, in milliseconds.
+/// The pause before a failed arming or disarming is retried.
 const RETRY_PAUSE_MS: u64 = 1_000;
-/// The pause before it is tried again to open a watchdog that runs, in milliseconds.
+/// The pause before retrying to open a watchdog that is already running.
 const REOPEN_PAUSE_MS: u64 = 100;
 
-/// What the watchdog is to do now.
+/// A command for the watchdog device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Order {
-    /// Start it, or set another timeout.
+    /// Start the watchdog, or change its timeout.
     Arm(Wish),
-    /// Feed it.
     Feed,
-    /// Stop it.
     Disarm,
 }
 
-/// What came of an order.
+/// The result of an [`Order`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Done {
-    /// It runs, with this timeout in milliseconds, if it is known.
+    /// The watchdog runs with this timeout in milliseconds, if known.
     Armed(Option<u64>),
-    /// It was fed.
     Fed,
-    /// It has stopped.
     Stopped,
-    /// It cannot be stopped. Its timeout in milliseconds, if it is known.
+    /// The watchdog cannot be stopped, and keeps running with this timeout in milliseconds, if known.
     GoesOn(Option<u64>),
 }
 
-/// Why nothing may be started.
+/// The reason why nothing may start on this host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
-    /// In a sentence.
     pub reason: String,
-    /// False while it is only for a moment.
+    /// False if the condition is transient, as while the watchdog is being armed.
     pub lasting: bool,
 }
 
 /// A watchdog that runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Running {
-    /// What was wished when its timeout was set.
+    /// The request for which the timeout was set.
     wish: Wish,
-    /// Its timeout in milliseconds, if it is known.
+    /// The effective timeout, if known.
     timeout_ms: Option<u64>,
-    /// Nobody counts on it any more: it is fed without anyone's leave.
+    /// Whether no host relies on the watchdog, so that it is fed without the daemon's permission.
     idle: bool,
-    /// It cannot be stopped.
+    /// Whether the watchdog cannot be stopped.
     endless: bool,
 }
 
-/// When the watchdog is armed, fed and disarmed. Pure: it is told the time in milliseconds of a clock that only rises.
+/// Decides when the watchdog is armed, fed and disarmed. The caller supplies the time, in milliseconds of a monotonic clock.
 #[derive(Debug, Default)]
 pub struct Plan {
-    /// What the daemon wants; nothing as long as it has not said.
+    /// The daemon's request, or `None` until it has made one.
     wanted: Option<Wish>,
     running: Option<Running>,
-    /// An executor before this one left it running: it has to be opened before it expires.
+    /// A watchdog that a previous executor left running, and whether it is idle. It must be opened before it expires.
     left: Option<(Wish, bool)>,
-    /// Why the last change failed.
+    /// The error of the last change.
     failure: Option<String>,
-    /// Before this no change is tried again.
+    /// The earliest time to retry a change.
     change_not_before_ms: u64,
-    /// Before this it need not be fed.
+    /// The time of the next feed.
     feed_not_before_ms: u64,
 }
 
 impl Plan {
-    /// A plan for a watchdog that an executor before this one left running. `idle`: nobody counts on it.
+    /// Creates a plan for a watchdog that a previous executor left running. `idle` means that no host relies on it.
     pub fn left_running(wish: Wish, idle: bool) -> Self {
         Self { left: Some((wish, idle)), ..Self::default() }
     }
 
-    /// What the daemon wants. It is disarmed only where the daemon says so.
+    /// Records the daemon's request. The watchdog is disarmed only if the daemon asks for that.
     pub fn want(&mut self, wish: Wish) {
         if self.wanted != Some(wish) {
             self.change_not_before_ms = 0;
@@ -89,7 +86,7 @@ impl Plan {
         self.wanted = Some(wish);
     }
 
-    /// The next order; `may_feed`: the daemon's last report allows it and is young enough.
+    /// Returns the next order. `may_feed` means that the daemon's last report allows feeding and is recent enough.
     pub fn next(&mut self, now_ms: u64, may_feed: bool) -> Option<Order> {
         if let Some(change) = self.change().filter(|_| now_ms >= self.change_not_before_ms) {
             return Some(change);
@@ -102,7 +99,7 @@ impl Plan {
         Some(Order::Feed)
     }
 
-    /// What has to change for the watchdog to be as it is wanted.
+    /// Returns the order that brings the watchdog to the requested state.
     fn change(&self) -> Option<Order> {
         match (self.left, self.wanted, self.running) {
             (Some((wish, _)), _, None) => Some(Order::Arm(wish)),
@@ -114,13 +111,13 @@ impl Plan {
         }
     }
 
-    /// When [`Plan::next`] may have an order, if ever without an input.
+    /// The time at which [`Plan::next`] may have an order, or `None` if that takes an input.
     pub fn due_ms(&self) -> Option<u64> {
         let change_ms = self.change().map(|_| self.change_not_before_ms);
         change_ms.into_iter().chain(self.running.map(|_| self.feed_not_before_ms)).min()
     }
 
-    /// An order was carried out, or not and why.
+    /// Records the result of an order.
     pub fn done(&mut self, order: Order, result: Result<Done, String>, now_ms: u64) {
         match (order, result) {
             (Order::Arm(wish), Ok(Done::Armed(timeout_ms))) => {
@@ -134,7 +131,7 @@ impl Plan {
                 (self.failure, self.feed_not_before_ms) = (None, 0);
             }
             (_, Ok(_)) => {}
-            // It is fed again with the next pause.
+            // The next regular feed is the retry.
             (Order::Feed, Err(_)) => {}
             (Order::Arm(_) | Order::Disarm, Err(error)) => {
                 self.failure = Some(error);
@@ -149,8 +146,8 @@ impl Plan {
         }
     }
 
-    /// Why nothing may be started on this host now: the others count on a watchdog that does not run, or resets too late.
-    /// `daemon_restart_timeout_ms`: how long it is fed without a word of the daemon.
+    /// Returns the reason why nothing may start on this host: the other hosts rely on a watchdog that does not run, or resets too
+    /// late. `daemon_restart_timeout_ms` is how long it is fed without a report from the daemon.
     pub fn refusal(&self, daemon_restart_timeout_ms: u64) -> Option<Refusal> {
         const COUNTED_ON: &str = "and stonith-watchdog-timeout counts on it";
         let wanted = self.wanted.filter(|wish| wish.timeout_ms > 0)?;
@@ -179,17 +176,17 @@ impl Plan {
         }
     }
 
-    /// What a next executor has to know: for what it runs, and whether nobody counts on it.
+    /// The state for the next executor: the request that the watchdog runs with, and whether it is idle.
     pub fn to_remember(&self) -> Option<(Wish, bool)> {
         self.running.map(|running| (running.wish, running.idle)).or(self.left)
     }
 
-    /// Whether it has to be fed although nobody counts on it: it could not be stopped.
+    /// Whether the watchdog must be fed although no host relies on it, because it could not be stopped.
     pub fn is_idle(&self) -> bool {
         self.running.is_some_and(|running| running.idle)
     }
 
-    /// The timeout in force, in milliseconds, if it runs and tells that.
+    /// The effective timeout, if the watchdog runs and its driver reports one.
     pub fn timeout_ms(&self) -> Option<u64> {
         self.running?.timeout_ms
     }

@@ -1,5 +1,6 @@
-//! The kernel's device. Drivers differ: they refuse a timeout, round it, know only their own, or cannot be stopped. Whatever they
-//! answer, an open device runs and has to be fed.
+//! The kernel's watchdog device. Drivers differ: they may reject a timeout, round it, have a fixed one, or be impossible to stop.
+//! An open device runs whatever its driver answers, so it counts as armed even if the timeout was rejected. Otherwise it would
+//! not be fed, and would reset a healthy host.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -8,24 +9,23 @@ use hafen_sys::WatchdogDevice;
 
 use super::{Disarmed, Watchdog, Wish};
 
-/// So many seconds above the wanted timeout are tried one by one, where a driver refuses it.
+/// If a driver rejects the requested timeout, longer ones are tried one by one, up to this many seconds above it.
 const TRIED_ABOVE_S: u64 = 30;
-/// What a driver says to a call that it does not know: `EOPNOTSUPP`, `ENOTTY`, `ENOSYS`.
+/// The errors of a driver for an unsupported call: `EOPNOTSUPP`, `ENOTTY`, `ENOSYS`.
 const UNKNOWN_CALL: [i32; 3] = [95, 25, 38];
 
-/// What is asked of an open device.
+/// The calls on an open device.
 pub(super) trait Driver: Send {
-    /// Sets the timeout in seconds, and gives what the driver says it has set.
+    /// Sets the timeout, and returns the one that the driver reports as set.
     fn set_timeout_s(&mut self, timeout_s: u32) -> io::Result<u32>;
-    /// The timeout in force, in seconds.
+    /// Reads the effective timeout.
     fn timeout_s(&mut self) -> io::Result<u32>;
-    /// Whether it goes on when its holder dies.
+    /// Whether the watchdog keeps running when the process that opened it dies.
     fn outlives_its_holder(&mut self) -> io::Result<bool>;
-    /// Its time begins anew.
+    /// Restarts the timer.
     fn feed(&mut self) -> io::Result<()>;
-    /// Stops it.
     fn stop(&mut self) -> io::Result<()>;
-    /// Closing it next may stop it.
+    /// Allows the next close to stop the watchdog (magic close).
     fn allow_close(&mut self) -> io::Result<()>;
 }
 
@@ -57,7 +57,7 @@ impl Driver for WatchdogDevice {
 
 type Open = dyn Fn(&Path) -> io::Result<Box<dyn Driver>> + Send;
 
-/// A device, which is opened when it is armed first.
+/// A device, which is opened when it is first armed.
 pub(super) struct Device {
     path: PathBuf,
     open: Box<Open>,
@@ -104,7 +104,7 @@ impl Watchdog for Device {
             }
         };
         let timeout_s = set_timeout(driver.as_mut(), wish);
-        // Setting a timeout need not begin it anew.
+        // Setting a timeout does not always restart the timer.
         driver.feed()?;
         Ok(timeout_s.map(|timeout_s| u64::from(timeout_s) * 1000))
     }
@@ -115,7 +115,7 @@ impl Watchdog for Device {
 
     fn disarm(&mut self) -> io::Result<Disarmed> {
         let Some(driver) = &mut self.driver else { return Ok(Disarmed::Stopped) };
-        // Only this call tells whether it has stopped: after a magic close nobody could feed what goes on.
+        // Only this call reveals whether the watchdog has stopped. After a magic close, one that keeps running could not be fed.
         if driver.stop().is_err() {
             let timeout_s = set_timeout(driver.as_mut(), Wish::IDLE);
             driver.feed()?;
@@ -127,7 +127,7 @@ impl Watchdog for Device {
     }
 }
 
-/// The timeouts to try, in seconds: the wanted one, the next longer ones that are short enough, then shorter ones.
+/// The timeouts to try, in seconds: the requested one, then longer ones within the limit, then shorter ones.
 fn candidates(wish: Wish) -> impl Iterator<Item = u64> {
     let wanted_s = wish.timeout_ms.div_ceil(1000).max(1);
     let limit_s = wish.limit_ms / 1000;
@@ -136,7 +136,7 @@ fn candidates(wish: Wish) -> impl Iterator<Item = u64> {
     std::iter::once(wanted_s).chain(longer).chain((wanted_s.div_ceil(2)..wanted_s).rev())
 }
 
-/// Looks for a timeout that the driver takes and that is short enough. The one in force in the end, in seconds, if it is known.
+/// Tries timeouts until the driver accepts one within the limit. Returns the effective timeout in seconds, if known.
 fn set_timeout(driver: &mut dyn Driver, wish: Wish) -> Option<u32> {
     let mut said = None;
     for candidate_s in candidates(wish) {

@@ -1,4 +1,5 @@
-//! The thread that speaks to a watchdog.
+//! The thread that drives a watchdog. A call to the device may hang, and must not stall the executor's loop. The loop therefore
+//! never waits for a feed, and waits for arming and disarming only up to a timeout.
 
 use std::io;
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
@@ -7,10 +8,10 @@ use std::time::Duration;
 
 use super::{Disarmed, Done, Order, Watchdog};
 
-/// How long arming and disarming may take; starts wait for it.
+/// Timeout for arming and disarming. Starts wait for them.
 const ARM_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The end of an order.
+/// An order and its result.
 pub(crate) type Ended = (Order, io::Result<Done>);
 
 /// The handle of the thread.
@@ -18,7 +19,7 @@ pub(crate) type Ended = (Order, io::Result<Done>);
 pub(crate) struct Keeper {
     orders: SyncSender<Order>,
     results: Receiver<Ended>,
-    /// An order whose end is not known yet.
+    /// Whether an order's result is still outstanding.
     busy: bool,
 }
 
@@ -46,12 +47,12 @@ impl Keeper {
         Ok(Self { orders, results, busy: false })
     }
 
-    /// Whether another order would be taken.
+    /// Whether the thread can take another order.
     pub(crate) fn is_free(&self) -> bool {
         !self.busy
     }
 
-    /// Gives an order. Feeding is not waited for.
+    /// Passes an order to the thread, and waits for its result unless it is a feed.
     pub(crate) fn give(&mut self, order: Order) -> Option<Ended> {
         match self.orders.try_send(order) {
             Ok(()) => self.busy = true,
@@ -68,7 +69,7 @@ impl Keeper {
         Some(ended.unwrap_or((order, Err(io::ErrorKind::TimedOut.into()))))
     }
 
-    /// What has ended meanwhile.
+    /// Returns a result that has arrived in the meantime, without blocking.
     pub(crate) fn ended(&mut self) -> Option<Ended> {
         let ended = self.results.try_recv().ok()?;
         self.busy = false;

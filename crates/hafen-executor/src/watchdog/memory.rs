@@ -1,4 +1,5 @@
-//! What the next executor of this boot must know of the watchdog.
+//! Saves the watchdog's state for the next executor of this boot. An armed watchdog keeps running when its executor dies. Without
+//! this file, the next executor would not feed it until a daemon reports, and the host could be reset before that.
 
 use std::fs;
 use std::io;
@@ -22,20 +23,20 @@ struct Remembered {
     fed_until_uptime_ms: Option<u64>,
 }
 
-/// A watchdog that runs.
+/// The saved state of a running watchdog.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Left {
-    /// What its timeout was set for.
+    /// The request for which the timeout was set.
     pub(crate) wish: Wish,
-    /// Nobody counts on it: it is to be fed without a daemon's word.
+    /// Whether no host relies on the watchdog, so that it is fed without a daemon's permission.
     pub(crate) idle: bool,
-    /// Which one it is. The configuration may name another one by now.
+    /// The watchdog in use. The configuration may name a different one by the time this is read.
     pub(crate) watchdog: Option<WatchdogConfig>,
-    /// Until when the daemon's last report allows to feed it, by the uptime of the host in milliseconds.
+    /// The host's uptime until which the daemon's last report allows feeding.
     pub(crate) fed_until_uptime_ms: Option<u64>,
 }
 
-/// Remembers beside the journal whether the watchdog runs, so that a next executor opens it again before it expires.
+/// A file beside the journal that records whether the watchdog runs, so that the next executor reopens it before it expires.
 #[derive(Debug)]
 pub(crate) struct Memory {
     path: PathBuf,
@@ -47,7 +48,7 @@ impl Memory {
         Self { path: journal.with_extension("watchdog"), boot_id: boot_id.to_owned() }
     }
 
-    /// What an earlier executor of this boot left running.
+    /// Reads the state of a watchdog that an earlier executor of this boot left running.
     pub(crate) fn recall(&self) -> Option<Left> {
         let remembered: Remembered = serde_json::from_slice(&fs::read(&self.path).ok()?).ok()?;
         let Remembered { boot_id, timeout_ms, limit_ms, idle, watchdog, fed_until_uptime_ms } = remembered;
@@ -55,7 +56,7 @@ impl Memory {
         (boot_id == self.boot_id).then_some(Left { wish, idle, watchdog, fed_until_uptime_ms })
     }
 
-    /// Remembers. Where that cannot be written, a next executor hears of it from the daemon.
+    /// Saves the state, or removes the file for `None`. If that fails, the next executor learns of the watchdog from the daemon.
     pub(crate) fn remember(&self, left: Option<&Left>) -> io::Result<()> {
         let Some(left) = left.cloned() else {
             return match fs::remove_file(&self.path) {
@@ -71,7 +72,7 @@ impl Memory {
             watchdog: left.watchdog,
             fed_until_uptime_ms: left.fed_until_uptime_ms,
         };
-        // By a rename: an executor that is killed while it writes leaves what was there.
+        // Write and rename, so that an executor that is killed meanwhile leaves the previous file intact.
         let new = self.path.with_extension("watchdog-new");
         fs::write(&new, serde_json::to_vec(&remembered)?)?;
         fs::rename(new, &self.path)

@@ -1,4 +1,4 @@
-//! The socket of a power switch that stands for a watchdog, in labs.
+//! A watchdog for labs, which the power switch emulates behind a socket.
 
 use std::io::{self, BufRead, BufReader, Write};
 use std::os::unix::net::UnixStream;
@@ -9,9 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{Disarmed, Watchdog, Wish};
 
-/// How long the socket may take for an answer.
+/// Timeout for reading from and writing to the socket.
 const SOCKET_TIMEOUT: Duration = Duration::from_secs(2);
-/// The longest answer, in bytes.
+/// Size limit of a reply.
 const ANSWER_BYTES_LIMIT: u64 = 64 * 1024;
 
 pub(super) struct Socket {
@@ -32,10 +32,10 @@ struct Answer {
     result: String,
     #[serde(default)]
     detail: String,
-    /// The timeout in force, where it is another one than asked for.
+    /// The effective timeout, if it differs from the requested one.
     #[serde(default)]
     timeout_ms: Option<u64>,
-    /// It cannot be disarmed.
+    /// Whether the watchdog cannot be disarmed.
     #[serde(default)]
     goes_on: bool,
 }

@@ -1,4 +1,4 @@
-//! A journal on a disk that fills up, and has room again.
+//! Tests the journal on a disk that fills up and later has room again.
 
 use std::process::Command;
 
@@ -6,7 +6,7 @@ use crate::common::{Daemon, Host, short};
 use hafen_executor::wire::Request;
 use hafen_sys::{Namespaces, spawn_in_new};
 
-/// The test mounts: it runs again in a mount namespace of its own. Whether this is that run.
+/// Runs the test again in its own mount namespace, because it mounts. Returns whether this is that inner run.
 fn inside(test: &str) -> bool {
     const VARIABLE: &str = "HAFEN_TEST_INSIDE_NAMESPACES";
     if std::env::var_os(VARIABLE).is_some() {
@@ -25,7 +25,7 @@ fn inside(test: &str) -> bool {
     false
 }
 
-/// An operation that fills the journal.
+/// Runs a start with a large parameter, to fill the journal. Returns the result in short form.
 async fn long_start(daemon: &mut Daemon, number: u32) -> String {
     let mut operation = daemon.operation(&format!("vm{number}"), "start", 0);
     operation.parameters.insert("blob".to_owned(), "x".repeat(20_000));

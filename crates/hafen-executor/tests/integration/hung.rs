@@ -1,4 +1,4 @@
-//! A daemon that hangs is ended by the executor, and by nobody else.
+//! Tests that the executor kills a hung daemon, and leaves a live one alone.
 
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
@@ -9,12 +9,12 @@ use crate::common::{HANGS_VARIABLE, Host, PATIENCE};
 use hafen_executor::client::connect;
 use hafen_executor::wire::Request;
 
-/// The daemon's process connects to the socket that this names.
+/// Environment variable with the socket that the daemon's process connects to.
 const SOCKET_VARIABLE: &str = "HAFEN_TEST_DAEMON_OF";
-/// Set: it goes on reporting.
+/// Environment variable that, if set, makes the daemon keep sending reports.
 const LIVES_VARIABLE: &str = "HAFEN_TEST_DAEMON_LIVES";
 
-/// A daemon that reports for a second and a half, or only once.
+/// Entry point of a daemon that either reports for 1.5 s, or reports once and hangs.
 #[tokio::test]
 async fn daemon_process() {
     let Some(socket) = std::env::var_os(SOCKET_VARIABLE).map(PathBuf::from) else { return };

@@ -1,4 +1,4 @@
-//! The executor as a real process.
+//! Tests the executor as a real process.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests of a shell")]
 
 mod common;

@@ -1,4 +1,5 @@
-//! The executor's process: daemons that come and go, executors that are killed, journals that are damaged.
+//! Tests the executor's process with daemons that disconnect and reconnect, with kills of the executor, and with damaged
+//! journals.
 
 use std::fs::File;
 use std::io::Write;
@@ -131,7 +132,7 @@ async fn an_executor_killed_in_a_stop_repeats_it() {
     assert_eq!((host.count("vm1 stop begin"), host.count("vm1 stop end")), (2, 1));
 }
 
-/// Kills executors at all moments of a storm of operations.
+/// Kills the executor at varying moments during a burst of operations.
 #[tokio::test]
 async fn whenever_an_executor_is_killed_nothing_runs_unknown_or_twice() {
     let mut host = Host::new();
@@ -296,7 +297,7 @@ async fn told_to_end_it_awaits_its_agents_and_reaps_orphans() {
     hafen_sys::kill_process(orphan.pid, Signal::KILL).expect("it can be killed");
     until(|| process_status(orphan.pid).is_err(), "the orphan to be reaped").await;
     hafen_sys::kill_process(executor, Signal::TERM).expect("it can be told");
-    // The signal needs its time to arrive.
+    // Retry, because the signal takes time to arrive.
     loop {
         daemon.execute("vm2", "monitor", 0).await;
         match daemon.event().await {

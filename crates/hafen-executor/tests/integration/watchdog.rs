@@ -1,4 +1,4 @@
-//! The watchdog of an executor's process, against a socket that stands for one. No test opens the machine's own.
+//! Tests the executor's watchdog handling against a socket that imitates a watchdog. No test opens the real watchdog device.
 
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::UnixListener;
@@ -11,18 +11,18 @@ use hafen_executor::client::connect;
 use hafen_executor::wire::{Event, Request};
 use hafen_sys::Signal;
 
-/// How the switch answers.
+/// Behaviour of the fake watchdog.
 #[derive(Clone, Copy, Default)]
 struct Habits {
-    /// Everything with an error.
+    /// Whether every request fails.
     refuses: bool,
-    /// Every timeout becomes this one, in milliseconds.
+    /// If set, the watchdog uses this timeout instead of the requested one.
     timeout_ms: Option<u64>,
-    /// It cannot be disarmed.
+    /// Whether the watchdog keeps running after a disarm request.
     nowayout: bool,
 }
 
-/// What the switch was asked, in order.
+/// A fake watchdog that records its requests in order.
 #[derive(Clone, Default)]
 struct Switch(Arc<Mutex<Vec<String>>>);
 
@@ -71,7 +71,7 @@ impl Switch {
         self.asked().iter().filter(|asked| *asked == word).count()
     }
 
-    /// Waits until it was asked this, more often than `before`.
+    /// Waits until the request `word` has been received more than `before` times.
     async fn until(&self, word: &str, before: usize) {
         let deadline = Instant::now() + PATIENCE;
         while self.count(word) <= before {
@@ -80,7 +80,7 @@ impl Switch {
         }
     }
 
-    /// Waits until it is not fed any more for a while.
+    /// Waits until the watchdog has not been fed for a while.
     async fn until_hungry(&self) {
         let deadline = Instant::now() + PATIENCE;
         loop {
@@ -215,13 +215,13 @@ async fn one_that_cannot_be_disarmed_is_fed_after_the_daemon_has_left_and_by_eve
     switch.until("disarm", 0).await;
     drop(daemon);
     let fed = switch.count("feed");
-    // Longer than a daemon's word counts.
+    // Wait longer than a daemon's report stays valid.
     switch.until("feed", fed + 12).await;
     let executor = host.executor.as_ref().expect("it runs").id();
     hafen_sys::kill_process(executor, Signal::TERM).expect("told to end");
     let fed = switch.count("feed");
     switch.until("feed", fed + 3).await;
-    // It makes room for the next one as soon as a daemon is there that starts one.
+    // The executor exits as soon as a daemon connects, which can then start its successor.
     let (_, mut events, _) = connect(&host.path().join("socket")).await.expect("it still listens");
     while events.receive().await.is_ok() {}
     host.executor.take().expect("it runs").wait().expect("it ends");

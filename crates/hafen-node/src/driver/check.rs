@@ -1,10 +1,10 @@
-//! What must be true of every plan before it is driven.
+//! Validates a plan before it is executed. A plan with a missing input or a cycle could never complete.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_scheduler::Plan;
 
-/// Numbers are unique and ascend, inputs exist, and no action waits for itself.
+/// Checks that action IDs are unique and ascending, that all inputs exist, and that there is no cycle.
 pub(super) fn check(plan: &Plan) -> Result<(), String> {
     for pair in plan.actions.windows(2) {
         if pair[0].id >= pair[1].id {

@@ -1,4 +1,4 @@
-//! From an action of a plan to the order that carries it out.
+//! Converts the actions of a plan into the commands that carry them out.
 
 use std::collections::BTreeMap;
 
@@ -8,56 +8,38 @@ use hafen_scheduler::{Action, ActionKind, FenceAction, NodeRef, ResourceRef};
 
 /// The prefix of attributes that are not an agent's parameters.
 const META_PREFIX: &str = "CRM_meta_";
-/// What the plan expects is no business of the agent's.
+/// The meta attribute with the exit status that the plan expects. It is not passed to the agent.
 const EXPECTED_RC: &str = "op_target_rc";
 
-/// What is to begin. Each carries the transition key by which its end is told to the driver.
+/// A command to dispatch. Each has the transition key under which its end is reported to the driver.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Command {
     /// Run an operation of an agent on a host.
     Execute(Box<Execute>),
     /// Fence a host.
-    Fence {
-        /// Whom.
-        target: HostId,
-        /// The target's name.
-        target_uname: String,
-        /// How.
-        action: FenceAction,
-        /// The action's key.
-        transition_key: String,
-    },
-    /// End a recurring operation, or forget a resource's history.
+    Fence { target: HostId, target_uname: String, action: FenceAction, transition_key: String },
+    /// Cancel a recurring operation, or delete a resource's history.
     Forget {
-        /// Where.
+        /// The host or remote node.
         host: HostId,
-        /// Which resource.
         resource: String,
-        /// `Some((task, interval_ms))`: end that recurring operation; `None`: forget everything.
+        /// The task and interval of the recurring operation to cancel, or `None` to delete the whole history.
         operation: Option<(String, u64)>,
-        /// The action's key.
         transition_key: String,
     },
-    /// Forget the failures of a resource.
+    /// Clear the fail count of a resource.
     ClearFailcount {
-        /// Where.
+        /// The host or remote node.
         host: HostId,
-        /// Which resource.
         resource: String,
-        /// The action's key.
         transition_key: String,
     },
     /// The host has stopped everything and may leave the cluster.
-    Shutdown {
-        /// Which host.
-        host: HostId,
-        /// The action's key.
-        transition_key: String,
-    },
+    Shutdown { host: HostId, transition_key: String },
 }
 
 impl Command {
-    /// The key by which the end of this is told to the driver.
+    /// Returns the key under which the command's end is reported to the driver.
     #[must_use]
     pub fn transition_key(&self) -> &str {
         match self {
@@ -70,7 +52,7 @@ impl Command {
     }
 }
 
-/// Where an action looks whether a resource runs, and for which one.
+/// Returns the host and the resource of a probe, or `None` for any other action.
 pub(crate) fn probe_of(action: &Action) -> Option<(HostId, &str)> {
     let ActionKind::Resource { resource, task, interval_ms: 0, .. } = &action.kind else { return None };
     (task == "monitor").then(|| Some((host_of(action).ok()?, known_name(resource))))?
@@ -84,7 +66,7 @@ pub(crate) fn probe_order(action: &Action, now: Now) -> Option<Execute> {
     }
 }
 
-/// The order for an action; `None` when there is nothing to do.
+/// Returns the command for an action, or `None` if there is nothing to do.
 pub(super) fn command(action: &Action, key: &str, now: Now) -> Result<Option<Command>, String> {
     let transition_key = key.to_owned();
     match &action.kind {
@@ -137,7 +119,7 @@ fn cluster(
             transition_key,
         })),
         "do_shutdown" => Ok(Some(Command::Shutdown { host: host()?, transition_key })),
-        // A remote node need not be told of its maintenance.
+        // Remote nodes need no notification of maintenance mode.
         _ => Ok(None),
     }
 }
@@ -186,7 +168,7 @@ fn place_of(action: &Action) -> Result<HostId, String> {
     action.node.as_deref().map(number_of).ok_or_else(|| format!("{} names no node", action.operation_key()))
 }
 
-/// The number of a remote node follows from its name.
+/// Returns the ID of a host or remote node. A remote node's ID is derived from its name.
 fn number_of(node: &NodeRef) -> HostId {
     host_number(&node.id).unwrap_or_else(|_| HostId::of_remote(&node.uname))
 }
@@ -195,8 +177,8 @@ fn host_number(id: &str) -> Result<HostId, String> {
     id.parse().map(HostId).map_err(|_| format!("the node id {id} is not the number of a host"))
 }
 
-/// The name under which history and agents know a resource: the graph names the instances of an anonymous clone that
-/// are too many by their numbers (`web:3`, long name `web`), and their operations too.
+/// Returns the name by which the history and agents know a resource. The graph names surplus instances of an anonymous clone, and
+/// their operations, by number (`web:3`, with the long ID `web`).
 fn known_name(resource: &ResourceRef) -> &str {
     let base = resource
         .long_id
@@ -205,7 +187,7 @@ fn known_name(resource: &ResourceRef) -> &str {
     base.unwrap_or(&resource.id)
 }
 
-/// Task and interval of the recurring operation that `R_monitor_10000` or `R:3_monitor_10000` names.
+/// Parses the task and interval from a recurring operation's key, such as `R_monitor_10000` or `R:3_monitor_10000`.
 fn recurring(resource: &ResourceRef, operation_key: &str) -> Result<(String, u64), String> {
     operation_key
         .strip_prefix(known_name(resource))

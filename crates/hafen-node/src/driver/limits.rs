@@ -1,4 +1,4 @@
-//! How much may be under way at once, on a host and in all, by how busy the hosts are (Pacemaker's throttling).
+//! Limits of concurrent operations on each host and in the cluster, based on the hosts' load (Pacemaker's throttling).
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use hafen_protocol::message::{HostLoad, LoadLevel};
 
 use super::{DriverSettings, OPERATIONS_PER_HOST_MAXIMUM};
 
-/// What hosts told of their load.
+/// The load that each host has reported.
 pub type Loads = BTreeMap<HostId, HostLoad>;
 
 /// Whether a task takes a resource off its host. For a VM that may take minutes, mostly of waiting.
@@ -24,7 +24,7 @@ pub(super) struct Load {
 }
 
 impl Load {
-    /// Counts an operation in or out.
+    /// Updates the counts with `change`, when an operation begins or ends.
     pub(super) fn count(&mut self, task: &str, change: impl Fn(usize) -> usize) {
         self.operations = change(self.operations);
         if super::waiting::is_migration(task) {
@@ -35,7 +35,7 @@ impl Load {
         }
     }
 
-    /// The places that are taken.
+    /// Returns the number of slots in use, with or without stops and outgoing migrations.
     pub(super) fn places(self, with_departures: bool) -> usize {
         self.operations - if with_departures { 0 } else { self.departures }
     }
@@ -64,8 +64,8 @@ impl Others {
     }
 }
 
-/// How many operations run on a host at a time: `node-action-limit`, else two for each of its cores; a busy host gets
-/// less, and always one.
+/// Returns the limit of concurrent operations on a host: `node-action-limit`, or else two for each core. A busy host gets fewer,
+/// but at least one.
 pub(super) fn on_host(settings: &DriverSettings, load: Option<&HostLoad>) -> usize {
     let configured = usize::try_from(settings.node_action_limit).ok().filter(|limit| *limit > 0);
     let by_cores = load.map(|load| (load.cores as usize).saturating_mul(2)).filter(|limit| *limit > 0);
@@ -79,8 +79,8 @@ pub(super) fn on_host(settings: &DriverSettings, load: Option<&HostLoad>) -> usi
     }
 }
 
-/// How many operations run in the whole cluster at a time: `batch-limit`; where it is 0, there is a limit only while a
-/// host is very busy. Negative: none.
+/// Returns the limit of concurrent operations in the cluster (`batch-limit`), or `None` for no limit. With 0, a limit applies
+/// only while a host's load is high. Negative means no limit.
 pub(super) fn in_all(settings: &DriverSettings, loads: &Loads) -> Option<usize> {
     match settings.batch_limit {
         0 => {

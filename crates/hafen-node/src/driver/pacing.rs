@@ -1,4 +1,4 @@
-//! When virtual machines start and stop, where the plan leaves that open: by priority, and no more at once than the storage stands.
+//! Orders VM starts and stops by priority where the plan leaves the order open, and limits their rate to protect the storage.
 //!
 //! An action is held back only for one that is ready or in flight, or for a timer. So this cannot block a plan.
 
@@ -10,29 +10,29 @@ use hafen_scheduler::{Action, ActionKind, Plan};
 use super::limits::is_departure;
 use super::{Driver, WaitingFor, command};
 
-/// What the driver is told about virtual machines.
+/// The settings and state for pacing VMs.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Pacing {
     /// The priorities of the VMs that the plan changes, and of those that are busy or booting.
     pub priorities: BTreeMap<String, i32>,
-    /// `vm-start-limit`; 0 is none.
+    /// `vm-start-limit`; 0 means no limit.
     pub start_limit: usize,
     /// `vm-boot-time`.
     pub boot_ms: u64,
-    /// Until when those that were started count as booting, on the monotonic clock.
+    /// For each started VM, the monotonic time until which it counts as booting.
     pub booting: BTreeMap<String, u64>,
     /// The limit of a host's VM migrations in each direction, unless `migration-limit` is set.
     pub migration_limit: Option<usize>,
     /// For each VM that the plan migrates, the resources that must not share a host with it.
     pub apart: BTreeMap<String, BTreeSet<String>>,
-    /// The hosts that shut down.
+    /// The hosts that are shutting down.
     pub draining: BTreeSet<HostId>,
-    /// Everything stops, the lowest priority first.
+    /// Whether everything is being stopped. The lowest priority then stops first.
     pub stops_all: bool,
 }
 
 impl Pacing {
-    /// The machine to which an action does this.
+    /// Returns the VM of an action, if the action has the task `wanted` and its resource is a VM.
     fn subject<'a>(&self, action: &'a Action, wanted: &str) -> Option<&'a String> {
         let ActionKind::Resource { resource, task, .. } = &action.kind else { return None };
         (task == wanted && self.priorities.contains_key(&resource.id)).then_some(&resource.id)
@@ -42,7 +42,7 @@ impl Pacing {
         self.subject(action, "migrate_to").and(self.migration_limit)
     }
 
-    /// How urgent actions are. Each is as urgent as the most urgent machine that waits for it.
+    /// Returns the rank of each action: that of the most urgent VM that waits for it.
     pub(super) fn ranks(&self, plan: &Plan) -> BTreeMap<u32, i32> {
         let (task, sign) = if self.stops_all { ("stop", -1) } else { ("start", 1) };
         let own =
@@ -57,7 +57,7 @@ impl Pacing {
         while let Some((rank, id)) = open.pop() {
             let Some(action) = plan.action(id).filter(|_| seen.insert(id)) else { continue };
             open.extend(action.inputs.iter().map(|input| (rank, *input)));
-            // No start waits for the slow stop, migration or fencing of something else.
+            // A start must not wait for the slow stop, migration or fencing of something else.
             let counts = match &action.kind {
                 ActionKind::Resource { task, .. } => {
                     self.stops_all || matches!(task.as_str(), "start" | "promote" | "monitor" | "notify")
@@ -70,17 +70,17 @@ impl Pacing {
     }
 }
 
-/// What is ready or in flight.
+/// A summary of the actions that are ready or in flight.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Traffic {
     top_rank: Option<i32>,
     booting: usize,
-    /// Hosts that shut down and still have machines to migrate.
+    /// Hosts that are shutting down and still have VMs to migrate.
     migrating: BTreeSet<HostId>,
 }
 
 impl Driver {
-    /// The machines that still boot, for the next plan.
+    /// Returns the VMs that are still booting, for the next plan.
     #[must_use]
     pub fn booting(&self) -> &BTreeMap<String, u64> {
         &self.settings.pacing.booting
@@ -108,7 +108,7 @@ impl Driver {
         };
         let migrates = |host: &&HostId| self.others.load.get(host).is_some_and(|load| load.migrations > 0);
         traffic.migrating.extend(pacing.draining.iter().filter(migrates));
-        // The next migration may wait for one that is just arriving.
+        // The next migration may be waiting for a VM that is just arriving.
         if active()
             .filter_map(|id| self.plan.action(*id))
             .any(|one| pacing.subject(one, "migrate_from").is_some())
@@ -139,7 +139,8 @@ impl Driver {
         }
     }
 
-    /// The stop or migration, ready or in flight, that takes a resource off a migration's target and must not meet it there.
+    /// Returns a ready or running stop or migration that clears this migration's target of a resource that the VM must not share
+    /// a host with.
     fn departure_before(&self, migration: &Action) -> Option<&Action> {
         let pacing = &self.settings.pacing;
         let (apart, target) =
@@ -150,7 +151,8 @@ impl Driver {
         })
     }
 
-    /// Whether a migration waits for a chain of departures whose first can go on. VMs that swap hosts have no such first one.
+    /// Whether a migration waits for a chain of departures whose first one can proceed. VMs that swap hosts form a cycle, which
+    /// has no first one.
     fn waits_for_departure(&self, migration: &Action) -> bool {
         let chain = std::iter::successors(self.departure_before(migration), |one| self.departure_before(one));
         for departure in chain.take(self.settings.pacing.apart.len()) {

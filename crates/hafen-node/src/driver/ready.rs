@@ -1,4 +1,4 @@
-//! The actions that wait for nothing but their turn.
+//! The queues of actions whose inputs are complete.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,8 +8,8 @@ use hafen_scheduler::Action;
 
 use super::waiting::limited_host;
 
-/// One queue for each host, so that the actions of a busy host are not looked at; and one for those that no limit holds back. Each is
-/// ordered by priority, then by number. Recovery goes before the stops and migrations of drains and moves.
+/// One queue for each host, so that a busy host's actions can be skipped, and one for actions that no limit applies to. Each is
+/// sorted by priority, then by ID. At equal priority, recovery comes before the stops and migrations of drains and moves.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Ready(BTreeMap<Option<HostId>, BTreeSet<(Rank, u32)>>);
 
@@ -34,7 +34,7 @@ impl Ready {
         self.0.values().flatten().map(|(_, id)| id)
     }
 
-    /// The first action that may begin, of the hosts that have room.
+    /// Returns the first action that may begin, skipping hosts without a free slot.
     pub(super) fn first(
         &self,
         has_room: impl Fn(HostId) -> bool,

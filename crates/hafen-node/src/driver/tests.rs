@@ -1,4 +1,4 @@
-//! Plans made by hand, driven.
+//! Tests of the driver with handwritten plans.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -139,7 +139,7 @@ fn a_failure_aborts_and_what_is_in_flight_is_awaited() {
     assert_eq!((summary.done, summary.failed, summary.not_begun), (1, 1, 2));
 }
 
-/// The promotion score that a start sets aborts its plan; its clone is notified of the start all the same.
+/// A start sets a promotion score, which aborts the plan. The clone is still notified of the start.
 #[test]
 fn clones_are_notified_although_the_plan_is_aborted() {
     let told = |mut action: Action| {
@@ -166,7 +166,7 @@ fn clones_are_notified_although_the_plan_is_aborted() {
     assert_eq!(driver.summary().not_begun, 2);
 }
 
-/// Somebody changes the configuration while a machine migrates: it arrives, and its source is cleaned up.
+/// The configuration changes while a VM migrates. The VM still arrives, and its source is cleaned up.
 #[test]
 fn a_migration_under_way_is_taken_to_its_end_although_the_plan_is_aborted() {
     let mut moved = driver(vec![
@@ -340,7 +340,7 @@ fn the_controllers_own_actions_become_orders() {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Any plan without circles: each action begins once, after all of its inputs have ended, and the plan ends.
+    /// In any plan without cycles, each action begins once, after all its inputs have ended, and the plan finishes.
     #[test]
     fn every_action_begins_once_and_after_its_inputs(
         shape in prop::collection::vec((0_u32..4, prop::collection::vec(any::<prop::sample::Index>(), 0..4)), 1..60),

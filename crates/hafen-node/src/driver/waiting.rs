@@ -1,4 +1,4 @@
-//! Why each step of a plan waits, and which ones wait in vain.
+//! Finds what each unfinished action of a plan waits for, applies the limits, and stops waiting for unresponsive hosts.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -8,48 +8,44 @@ use hafen_scheduler::{Action, ActionKind};
 
 use super::{Driver, Outcome, Step, command, limits};
 
-/// A step that has not ended, and why.
+/// An unfinished action and what it waits for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Waiting {
-    /// The action's number in its plan.
+    /// The action's ID in its plan.
     pub action: u32,
-    /// Its key (`vm1_start_0`).
+    /// The operation key, such as `vm1_start_0`.
     pub operation_key: String,
-    /// The name of the node that it is about, if it is about one.
+    /// Name of the action's node, if it has one.
     pub node: Option<String>,
-    /// What it waits for.
     pub reason: WaitingFor,
 }
 
-/// What a step waits for.
+/// The reason why an action waits.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WaitingFor {
-    /// It has begun and has not ended.
-    Answer {
-        /// When it began.
-        since: Now,
-    },
-    /// These actions have to be complete before.
+    /// The action is in flight and waits for its result.
+    Answer { since: Now },
+    /// These actions must complete first.
     Inputs(Vec<u32>),
-    /// One of its inputs failed: it will never begin.
+    /// This input failed, so the action will never begin.
     FailedInput(u32),
     /// `batch-limit` is reached.
     BatchLimit,
-    /// The host has enough to do.
+    /// The host's limit of concurrent operations is reached.
     HostLimit(HostId),
     /// `migration-limit` is reached on the host, or on the target of its migration.
     MigrationLimit(HostId),
-    /// Machines of another priority come first.
+    /// VMs of another priority come first.
     Priority,
     /// `vm-start-limit` is reached.
     StartLimit,
-    /// Its host shuts down, and migrates other machines first.
+    /// The host is shutting down, and migrates other VMs first.
     Drain,
-    /// A VM that it must not share a host with is still leaving the target.
+    /// A VM that must not share a host with this one is still leaving the target.
     Apart,
-    /// The plan was aborted: it will never begin.
+    /// The plan was aborted, so the action will never begin.
     Aborted(String),
-    /// Nothing; it begins with the next poll.
+    /// The action begins with the next poll.
     Turn,
 }
 
@@ -76,7 +72,7 @@ impl fmt::Display for WaitingFor {
 }
 
 impl Driver {
-    /// Why each step that has not ended waits, in the order of the plan.
+    /// Returns the reason why each unfinished action waits, in plan order.
     #[must_use]
     pub fn explain_waiting(&self) -> Vec<Waiting> {
         let explain = |action: &hafen_scheduler::Action| {
@@ -90,8 +86,8 @@ impl Driver {
         self.plan.actions.iter().filter_map(explain).collect()
     }
 
-    /// The cluster goes on without the daemons of these hosts: what they were to do has failed, and the plan is aborted if that was
-    /// anything. Their operations' time-outs may be minutes away, and no other host is to wait for them.
+    /// Fails the operations in flight on hosts whose daemons the cluster goes on without, and aborts the plan if there were any.
+    /// Their timeouts may be minutes away, and other hosts must not wait that long.
     pub fn go_without(&mut self, silent: &BTreeSet<HostId>) {
         let theirs = |id: &u32| {
             let action = self.plan.action(*id)?;
@@ -127,7 +123,7 @@ impl Driver {
         }
     }
 
-    /// Which limit an action that is ready runs into.
+    /// Returns the limit that holds back a ready action, if any.
     pub(super) fn held_back(&self, id: u32) -> Option<WaitingFor> {
         let action = self.plan.action(id)?;
         let host = limited_host(action)?;
@@ -159,14 +155,15 @@ impl Driver {
         self.load.get(&host).into_iter().chain(self.others.load.get(&host))
     }
 
-    /// Whether no place is free in the cluster. Unless the user set the limit, stops and migrations hold up only others that `depart`.
+    /// Whether the cluster has no free slot. Unless the user set the limit, stops and outgoing migrations count only against
+    /// other such actions (`departs`).
     pub(super) fn is_batch_full(&self, departs: bool) -> bool {
         let loads = || self.load.values().chain(self.others.load.values());
         let all = || loads().map(|load| load.places(departs || self.settings.batch_limit > 0)).sum::<usize>();
         limits::in_all(&self.settings, &self.loads).is_some_and(|limit| all() >= limit)
     }
 
-    /// The same for a host.
+    /// Whether a host has no free slot. Departures count as in `is_batch_full`.
     pub(super) fn is_full(&self, host: HostId, departs: bool) -> bool {
         let taken =
             self.loads_on(host).map(|load| load.places(departs || self.settings.node_action_limit > 0));
@@ -174,7 +171,8 @@ impl Driver {
     }
 }
 
-/// The host whose limits hold for an action. None does for the end of a migration: the guest is paused until then.
+/// Returns the host whose limits apply to an action. No limit applies to a `migrate_from` that resumes the VM, because the VM is
+/// paused until then.
 pub(super) fn limited_host(action: &Action) -> Option<HostId> {
     let ActionKind::Resource { task, resource, .. } = &action.kind else { return None };
     let resumes =

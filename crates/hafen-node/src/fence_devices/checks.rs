@@ -1,4 +1,4 @@
-//! What a host can look at without harm, to see that its devices would work.
+//! Lists the harmless checks by which a host verifies that its fence devices would work.
 
 use hafen_cib::Cib;
 use hafen_cib::views::FencingDevice;
@@ -7,35 +7,34 @@ use hafen_scheduler::FencingFacts;
 
 use super::device::Device;
 
-/// How a device's targets are found out.
+/// The way to find a device's targets (`pcmk_host_check`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CheckKind {
     /// The configuration lists them (`static-list`).
     Static,
-    /// The device lists them (`dynamic-list`), told by the operator.
+    /// The device lists them (`dynamic-list`), as configured by the operator.
     List,
-    /// The device is asked about each (`status`), told by the operator.
+    /// The device is queried for each host (`status`), as configured by the operator.
     Status,
-    /// It can fence any host (`none`).
+    /// The device can fence any host (`none`).
     Any,
-    /// Nothing is said: by `list` where the device can, else by `status` where it can, else any host.
+    /// Not configured. Use `list` if the device supports it, else `status`, else assume any host.
     Default,
 }
 
-/// A device to look at.
+/// A device to check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeviceCheck {
     /// The device, without a target.
     pub device: FenceDevice,
-    /// How its targets are found out.
     pub kind: CheckKind,
-    /// Its possible targets: host's name, and its name at the device.
+    /// The possible targets, each as the host's name and its port on the device.
     pub targets: Vec<(String, String)>,
-    /// Whether this host may use it.
+    /// Whether this host may use the device.
     pub allowed: bool,
 }
 
-/// The devices that are switched on, with the hosts that each may have to fence. `here` is the host that looks.
+/// Returns the enabled devices, with the hosts that each may have to fence. `here` is the host that runs the checks.
 #[must_use]
 pub fn checks(cib: &Cib, facts: &FencingFacts, hosts: &[String], here: &str) -> Vec<DeviceCheck> {
     let usable = cib.fencing_devices().filter(|device| device.is_enabled() && !device.is_watchdog());

@@ -1,4 +1,5 @@
-//! How long a shot waits, so that of hosts that shoot each other only one fires in time.
+//! Fencing delays. After a split, hosts may try to fence each other, and without a delay both could go down. Different delays let
+//! one of them fence first.
 
 use super::Situation;
 use super::device::Device;
@@ -6,13 +7,13 @@ use super::levels::Level;
 
 /// The delays of a fencing, in milliseconds.
 pub(super) struct Delays {
-    /// Before its first device.
+    /// The delay before the first device.
     pub(super) first_ms: u64,
-    /// How much later than that the devices of each level may begin at the earliest.
+    /// For each level, the additional delay of each device.
     pub(super) of_devices_ms: Vec<Vec<u64>>,
 }
 
-/// `priority-fencing-delay`, `pcmk_delay_base` and the random part of `pcmk_delay_max`. Giving access back waits for nothing.
+/// Combines `priority-fencing-delay`, `pcmk_delay_base` and the random part of `pcmk_delay_max`. The action `on` has no delay.
 pub(super) fn delays(situation: &Situation<'_>, levels: &[Level<'_>], target: &str, action: &str) -> Delays {
     let mut random = situation.random;
     let mut own_ms = |device: &Device<'_>| {
@@ -44,8 +45,8 @@ fn device_delay_ms(device: &Device<'_>, target: &str, action: &str, random: u64)
     }
 }
 
-/// `priority-fencing-delay`: without a majority of the hosts, those that are worth most are shot last. Where all are worth
-/// the same, none is.
+/// Returns the `priority-fencing-delay` for a target. A partition without a majority delays fencing the hosts with the highest
+/// priority. There is no delay if all hosts have the same priority.
 fn priority_delay_ms(situation: &Situation<'_>, target: &str) -> u64 {
     let configured_ms = situation.cib.property_duration_ms("priority-fencing-delay");
     let others = situation.members.values().filter(|uname| !uname.eq_ignore_ascii_case(target)).count();
@@ -59,7 +60,8 @@ fn priority_delay_ms(situation: &Situation<'_>, target: &str) -> u64 {
     if worth.is_some() && worth == most && least != most { configured_ms } else { 0 }
 }
 
-/// A number that a seed gives, for those who have no randomness of their own: evenly spread, another one for each number.
+/// Derives an evenly distributed pseudo-random value from a seed and a number, for code that has no source of randomness. Each
+/// number gives a different value.
 #[must_use]
 pub fn random_of(seed: &str, number: u64) -> u64 {
     let mixed = seed.bytes().fold(number ^ 0xcbf2_9ce4_8422_2325, |hash, byte| {

@@ -9,21 +9,20 @@ use hafen_protocol::message::{FenceAction, FenceDevice};
 
 use super::WATCHDOG_AGENT;
 
-/// The actions of a device that parameters may change.
+/// The device actions that `pcmk_*` parameters can override.
 const ACTIONS: [&str; 7] = ["off", "reboot", "on", "status", "list", "monitor", "metadata"];
-/// How often an action is tried in all where nothing is said.
+/// Default number of attempts of an action.
 const RETRIES: u32 = 2;
-/// How often it may be tried, at most.
+/// Upper limit of the attempts of an action.
 const RETRIES_MAXIMUM: u32 = 100;
-/// The id of the device that no resource stands for, as Pacemaker calls it.
+/// Pacemaker's ID for the watchdog device that has no resource.
 const WATCHDOG_ID: &str = "watchdog";
 
-/// A fence device.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Device<'a> {
-    /// A configured one.
+    /// A device that is configured as a resource.
     Configured(FencingDevice<'a>),
-    /// The target's own watchdog, which no resource stands for.
+    /// The target's own watchdog, which has no resource.
     Watchdog,
 }
 
@@ -42,7 +41,7 @@ impl<'a> Device<'a> {
         }
     }
 
-    /// Whether its configuration names the node.
+    /// Whether the device's configuration lists the node as a target.
     pub(super) fn names(&self, uname: &str) -> bool {
         let listed = self.configured().and_then(FencingDevice::listed_targets).unwrap_or_default();
         listed.iter().any(|name| name.eq_ignore_ascii_case(uname))
@@ -55,7 +54,7 @@ impl<'a> Device<'a> {
         }
     }
 
-    /// How long an action may take, in milliseconds.
+    /// Returns the timeout of an action, in milliseconds.
     pub(super) fn timeout_ms(&self, cib: &Cib, action: &str) -> u64 {
         if self.is_watchdog() {
             return watchdog_timeout_ms(cib);
@@ -63,7 +62,7 @@ impl<'a> Device<'a> {
         self.configured().map_or(0, |device| device.action_timeout_ms(cib, action))
     }
 
-    /// What the member that fences has to know.
+    /// Returns the device with the target's port, as the member that fences needs it.
     pub(super) fn for_target(&self, cib: &Cib, uname: &str) -> FenceDevice {
         let port = self.mapped(uname).unwrap_or_else(|| uname.to_owned());
         FenceDevice { port, ..self.as_it_is(cib) }
@@ -111,15 +110,15 @@ impl<'a> Device<'a> {
         self.configured().and_then(|device| device.parameter(name))
     }
 
-    /// The port of the node in `pcmk_host_map`. What is wrong in a map is told when it is checked, and not used.
+    /// Returns the node's port in `pcmk_host_map`. An invalid map is ignored here; validation reports it.
     fn mapped(&self, uname: &str) -> Option<String> {
         let map = host_map(self.parameter("pcmk_host_map")?).ok()?;
         map.into_iter().find(|(name, _)| name.eq_ignore_ascii_case(uname)).map(|(_, port)| port)
     }
 }
 
-/// `stonith-watchdog-timeout`, in milliseconds; 0: a host's own watchdog is not counted on. Negative values would
-/// follow the settings of another program and count as 0.
+/// Returns `stonith-watchdog-timeout` in milliseconds. 0 means that the cluster does not rely on watchdogs. Negative values would
+/// follow the settings of another program, and count as 0.
 pub(super) fn watchdog_timeout_ms(cib: &Cib) -> u64 {
     u64::try_from(cib.property_timeout_ms("stonith-watchdog-timeout")).unwrap_or(0)
 }

@@ -1,30 +1,30 @@
-//! What only the devices themselves know, as the shell has asked them.
+//! Facts that the fence devices report about themselves when the shell queries them.
 
 use std::collections::BTreeMap;
 
-/// What is known of devices.
+/// The reports of all devices.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Learned {
-    /// What they told, by their ids.
+    /// The reports by device ID.
     pub devices: BTreeMap<String, DeviceKnowledge>,
-    /// What was wrong when they were looked at last, a sentence for each.
+    /// The failures of the last device check, one sentence for each.
     pub failures: Vec<String>,
 }
 
-/// What a device told of itself (`list`, `status`, `metadata`).
+/// A device's report about itself (`list`, `status`, `metadata`).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeviceKnowledge {
-    /// Whether it can fence a host, by the host's name in lower case. What is not in here is not known: the device
-    /// counts as able, and tells when it is tried.
+    /// Whether the device can fence a host, by the host's name in lower case. For a host that is missing here, the device counts
+    /// as able, and the attempt will show.
     pub targets: BTreeMap<String, bool>,
-    /// Its `on` gives hosts their access back when they return, without being asked (`automatic="1"`, `required="1"`).
+    /// Whether the device's `on` action unfences returning hosts automatically (`automatic="1"`, `required="1"`).
     pub unfences: bool,
-    /// Its `on` has to be run by the host that it is about (`on_target="1"`).
+    /// Whether the `on` action must run on the target itself (`on_target="1"`).
     pub on_target: bool,
 }
 
 impl Learned {
-    /// Whether a device said that it cannot fence a host.
+    /// Whether a device has reported that it cannot fence a host.
     pub(super) fn refuses(&self, device: &str, uname: &str) -> bool {
         let known = self.devices.get(device).and_then(|known| known.targets.get(&uname.to_ascii_lowercase()));
         known == Some(&false)

@@ -1,4 +1,7 @@
-//! Which devices can fence a target, by levels.
+//! Builds a target's fencing levels from the topology and the usable devices.
+//!
+//! A level is used only if all its devices can fence the target. A watchdog counts only in a partition with a majority of the
+//! hosts, or both sides of a split would treat each other as reset.
 
 use hafen_cib::Cib;
 use hafen_cib::views::{FENCING_LEVELS, FencingDevice, FencingLevel};
@@ -7,16 +10,16 @@ use regex_lite::Regex;
 use super::device::{Device, watchdog_timeout_ms};
 use super::{Learned, Situation};
 
-/// Devices that all have to succeed.
+/// A fencing level. All its devices must succeed.
 #[derive(Debug, Clone)]
 pub(super) struct Level<'a> {
-    /// When it is tried: the lowest first.
+    /// Levels are tried in ascending order of this index.
     pub(super) index: u32,
     pub(super) devices: Vec<Device<'a>>,
 }
 
 impl Level<'_> {
-    /// What the devices are told to do for an action: a reboot by several devices is off at all of them, then on.
+    /// Returns the action to send to the level's devices. A reboot with several devices is `off` on all of them, then `on`.
     pub(super) fn action_word<'w>(&self, action: &'w str) -> &'w str {
         match &self.devices[..] {
             [_] => action,
@@ -30,11 +33,12 @@ impl Level<'_> {
     }
 }
 
-/// The levels for a target, in order. Without a topology for it each device is a level, those that name the target first.
+/// Returns the levels for a target, in order. If the topology has none for it, each device is one level, and devices that list
+/// the target come first.
 ///
 /// # Errors
 ///
-/// There is none: why, device by device.
+/// No level is usable. The message gives the reason for each device.
 pub(super) fn for_target<'a>(
     situation: &Situation<'a>,
     uname: &str,
@@ -65,11 +69,11 @@ pub(super) fn for_target<'a>(
     Ok(levels)
 }
 
-/// Why a watchdog is not counted on.
+/// The reason why a watchdog does not count without a majority.
 const NO_MAJORITY: &str =
     "counts only where more than half of the configured hosts are here without it: add a fence device";
 
-/// Why a device cannot fence a host.
+/// Returns the reason why a device cannot fence a host, or `None` if it can.
 fn refusal(situation: &Situation<'_>, device: FencingDevice<'_>, uname: &str) -> Option<String> {
     if !device.is_enabled() {
         return Some("is switched off (target-role=Stopped)".to_owned());
@@ -94,14 +98,14 @@ fn refusal(situation: &Situation<'_>, device: FencingDevice<'_>, uname: &str) ->
     situation.learned.refuses(device.id(), uname).then(|| "says that it does not control it".to_owned())
 }
 
-/// Unfencing: every device that gives access back must do so.
+/// Returns the levels for `on`. All devices that provide unfencing form one level, so each must succeed.
 fn unfencing<'a>(learned: &Learned, able: Vec<Device<'a>>, uname: &str) -> Result<Vec<Level<'a>>, String> {
     let provides = |device: &Device<'_>| {
         let configured = device.configured().is_some_and(FencingDevice::provides_unfencing);
         configured || learned.unfences(device.id())
     };
     let (unfencing, others): (Vec<_>, Vec<_>) = able.into_iter().partition(provides);
-    // Somebody asked for `on` where no device unfences: those that switch the host on.
+    // If no device provides unfencing, `on` is a request to power the host on.
     let levels = if unfencing.is_empty() {
         each_alone(others.into_iter().filter(|device| !device.is_watchdog()).collect(), uname)
     } else {
@@ -110,13 +114,13 @@ fn unfencing<'a>(learned: &Learned, able: Vec<Device<'a>>, uname: &str) -> Resul
     if levels.is_empty() { Err(format!("no device can switch {uname} on")) } else { Ok(levels) }
 }
 
-/// Devices one after the other, those first that name the target.
+/// Makes each device a level of its own. Devices that list the target come first, and watchdogs last.
 fn each_alone<'a>(mut devices: Vec<Device<'a>>, uname: &str) -> Vec<Level<'a>> {
     devices.sort_by_key(|device| (device.is_watchdog(), !device.names(uname)));
     (1..).zip(devices).map(|(index, device)| Level { index, devices: vec![device] }).collect()
 }
 
-/// The target's own watchdog comes last: it needs nobody, and more time than all others.
+/// Adds the target's own watchdog as the last level. It needs no other host, but takes longer than any device.
 fn add_own_watchdog(situation: &Situation<'_>, levels: &mut Vec<Level<'_>>, refusals: &mut Vec<String>) {
     let cib = situation.cib;
     let is_configured = cib.fencing_devices().any(FencingDevice::is_watchdog);
@@ -131,8 +135,8 @@ fn add_own_watchdog(situation: &Situation<'_>, levels: &mut Vec<Level<'_>>, refu
     }
 }
 
-/// The levels of the topology for a target: those that name it, else those of the first pattern that matches, else those
-/// of its attributes.
+/// Returns the topology's levels for a target: those that name it, else those of the first matching pattern, else those that
+/// match its attributes.
 fn of_topology<'a>(cib: &'a Cib, uname: &str) -> Vec<FencingLevel<'a>> {
     let valid = |level: &FencingLevel<'_>| level.index().is_some_and(|index| FENCING_LEVELS.contains(&index));
     let all: Vec<FencingLevel<'a>> = cib.fencing_levels().filter(valid).collect();
@@ -159,12 +163,12 @@ fn of_topology<'a>(cib: &'a Cib, uname: &str) -> Vec<FencingLevel<'a>> {
         .collect()
 }
 
-/// Whether a POSIX extended regular expression occurs in a name. A broken one matches nothing.
+/// Whether a POSIX extended regular expression matches part of a name. An invalid one matches nothing.
 fn matches(pattern: &str, uname: &str) -> bool {
     Regex::new(pattern).is_ok_and(|pattern| pattern.is_match(uname))
 }
 
-/// The levels whose devices are all able, by index; levels of the same index are one.
+/// Returns the levels whose devices can all fence the target, sorted by index. Levels with the same index are merged.
 fn chosen<'a>(
     configured: Vec<FencingLevel<'a>>,
     able: &[Device<'a>],

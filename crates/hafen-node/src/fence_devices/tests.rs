@@ -1,4 +1,4 @@
-//! Devices, levels, delays and members chosen from configurations.
+//! Tests of the choice of devices, levels, delays and members.
 
 use std::collections::BTreeSet;
 
@@ -43,7 +43,7 @@ fn never(id: &str, node: &str) -> String {
     format!("<rsc_location id=\"{id}-{node}\" rsc=\"{id}\" node=\"{node}\" score=\"-INFINITY\"/>")
 }
 
-/// Chooses, with the hosts 1 to 3 as members but those that are left out.
+/// The inputs of `choose`. By default, hosts 1 to 3 are the members.
 struct Asked<'a> {
     cib: &'a Cib,
     learned: Learned,

@@ -1,8 +1,8 @@
-//! What an operator is told about fence devices on every status.
+//! The warnings about fence devices that appear in every status.
 
 use hafen_cib::Cib;
 
-/// A line for each device that proves nothing, that waits for a human, or of which nobody knows whom it fences.
+/// Returns a warning for each device that proves nothing, waits for a human, or switches a fixed outlet whose host is unclear.
 #[must_use]
 pub fn warnings(cib: &Cib) -> Vec<String> {
     let devices = cib.fencing_devices().filter(|device| device.is_enabled());

@@ -1,4 +1,4 @@
-//! Digests of an operation's parameters: a changed parameter is noticed by them.
+//! Digests of an operation's parameters, by which the scheduler detects changed parameters.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use hafen_protocol::message::Execute;
 use hafen_scheduler::bundles::EXTERNAL_ADDRESS;
 use hafen_scheduler::parameters_digest;
 
-/// The digest of all parameters of an operation; a recurring one's time-out counts as a parameter.
+/// Returns the digest of all parameters of an operation. The timeout of a recurring operation counts as a parameter.
 #[must_use]
 pub fn operation_digest(order: &Execute) -> String {
     let mut parameters = order.parameters.clone();

@@ -1,17 +1,17 @@
-//! Failure counts.
+//! Maintains the `fail-count-*` and `last-failure-*` attributes.
 
 use hafen_protocol::message::{Execute, HostStatus, OperationResult, ResourceHistory};
 
 use super::{RC_DEGRADED, RC_DEGRADED_PROMOTED, STATUS_DONE, last_failure_id};
 
-/// What a failure count of `INFINITY` stands for.
+/// The numeric value of a fail count of `INFINITY`.
 const INFINITY: u64 = 1_000_000;
 
 fn is_degraded(op_status: i32, rc: i32) -> bool {
     op_status == STATUS_DONE && matches!(rc, RC_DEGRADED | RC_DEGRADED_PROMOTED)
 }
 
-/// Drops a monitor's report that its resource is degraded, after the same monitor has succeeded. It describes a state, and that is over.
+/// Drops a monitor's "degraded" result once the same monitor has succeeded. That result describes a state that has ended.
 pub(super) fn end_degraded(history: &mut ResourceHistory, order: &Execute) {
     let id = last_failure_id(&order.resource);
     let record = history.operations.get(&id).filter(|record| record.operation_key == order.operation_key);
@@ -20,7 +20,8 @@ pub(super) fn end_degraded(history: &mut ResourceHistory, order: &Execute) {
     }
 }
 
-/// Raises the failure count of the operation. Probes only look, and what they find is no failure of the host's doing.
+/// Raises an operation's fail count, and returns the attribute's name if it did. Probes are not counted: the state that they find
+/// is not the host's fault.
 pub(super) fn count_failure(
     status: &mut HostStatus,
     result: &OperationResult,
@@ -41,7 +42,8 @@ pub(super) fn count_failure(
     Some(raise_count(status, &operation, is_fatal, result.ended_wall_ms))
 }
 
-/// Counts one more failure of an operation (`RESOURCE#TASK_MS`), or so many that there is no more hope. Says the attribute.
+/// Increments the fail count of an operation (`RESOURCE#TASK_MS`), or sets it to `INFINITY` if `is_fatal`. Returns the
+/// attribute's name.
 pub(super) fn raise_count(
     status: &mut HostStatus,
     operation: &str,
@@ -61,7 +63,7 @@ pub(super) fn raise_count(
     name
 }
 
-/// Keeps when an operation failed last.
+/// Records the time of an operation's last failure.
 fn note_failure(status: &mut HostStatus, operation: &str, ended_wall_ms: u64) {
     let when = ended_wall_ms / 1000;
     status.attributes.insert(format!("last-failure-{operation}"), when.to_string());

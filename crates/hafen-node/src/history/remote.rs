@@ -1,25 +1,25 @@
-//! Histories on remote nodes.
+//! The rules for the operation history of remote nodes.
 
 use hafen_protocol::message::{HostStatus, ResourceHistory};
 use hafen_protocol::remote::STATUS_NOT_CONNECTED;
 
 use super::{forget_watches, is_active};
 
-/// Whether the node did not answer to an operation of the resource, and has not answered to a later one.
+/// Whether an operation of the resource got no reply from the remote node, and no later operation got one.
 pub(crate) fn went_unanswered(history: &ResourceHistory) -> bool {
     let records = || history.operations.values();
     let answered =
         records().filter(|record| record.interval_ms == 0 && record.op_status != STATUS_NOT_CONNECTED);
     let last_answer = answered.map(|record| record.call_id).max();
-    // A recurring operation keeps its number through all of its results.
+    // A recurring operation keeps its call ID for all its results.
     records().any(|record| {
         record.op_status == STATUS_NOT_CONNECTED
             && (record.interval_ms > 0 || Some(record.call_id) >= last_answer)
     })
 }
 
-/// What a new session takes over from the last one: attributes, and the resources that run, without their monitors. A resource that is
-/// not probed there would else be taken for stopped.
+/// Returns the status that a new session inherits from the last one: the attributes, and the active resources without their
+/// monitors. Otherwise a resource that is not probed on the node would count as stopped.
 pub(crate) fn inherited(last: HostStatus) -> HostStatus {
     let HostStatus { mut resources, attributes, mut claims, .. } = last;
     claims.doubt_all();

@@ -1,4 +1,4 @@
-//! Records compared with those that Pacemaker leaves.
+//! Tests that the history's records match Pacemaker's.
 
 use std::collections::BTreeMap;
 
@@ -41,7 +41,7 @@ fn result(order: &Execute, rc: i32, op_status: i32, ended_s: u64) -> OperationRe
     }
 }
 
-/// Orders an operation and gives its result.
+/// Records an order and then its result.
 fn run(status: &mut HostStatus, order: &Execute, rc: i32, op_status: i32, ended_s: u64) -> Consequence {
     record_pending(status, order);
     assert_eq!(status.resources["vm"].pending.len(), 1);
@@ -56,7 +56,7 @@ fn ids(status: &HostStatus) -> Vec<&str> {
         .unwrap_or_default()
 }
 
-/// A host where the resource was probed, started and is watched.
+/// Returns the status of a host where the resource was probed and started, and is monitored.
 fn running() -> HostStatus {
     let mut status = HostStatus::default();
     run(&mut status, &order("monitor", 0, 1, 7), 7, 0, 100);
@@ -127,12 +127,12 @@ fn a_failed_monitor_is_counted_once_and_keeps_the_last_success() {
     let again = record_result(&mut status, &result(&monitor, 7, 0, 210), "host1", true);
     assert_eq!(again, Consequence::default());
     assert_eq!(status.attributes["fail-count-vm#monitor_10000"], "1");
-    // It recovers by itself, and fails once more.
+    // The resource recovers by itself, and fails again.
     assert!(record_result(&mut status, &result(&monitor, 0, 0, 220), "host1", true).changed);
     assert!(is_active(&status.resources["vm"]));
     assert!(record_result(&mut status, &result(&monitor, 7, 0, 230), "host1", true).failed);
     assert_eq!(status.attributes["fail-count-vm#monitor_10000"], "2");
-    // Deleting the count forgets the failure.
+    // Deleting the fail count deletes the failure's record.
     attribute_deleted(&mut status, "fail-count-vm#start_0");
     assert!(last_failure(&status.resources["vm"]).is_some());
     attribute_deleted(&mut status, "fail-count-vm#monitor_10000");
@@ -182,7 +182,7 @@ fn what_a_probe_finds_is_on_record_and_not_counted() {
     assert_eq!(ids(&status), ["vm_last_0"]);
 }
 
-/// The same host after the resource has migrated to host2.
+/// Returns the status of `running` after the resource has migrated to host2.
 fn migrated() -> HostStatus {
     let mut source = running();
     let mut migrate_to = order("migrate_to", 0, 5, 0);
@@ -282,7 +282,7 @@ fn a_migration_is_over_when_its_target_starts_the_resource_and_its_source_has_be
     assert!(!ids(&source).contains(&"vm_migrate_to_0"), "{:?}", ids(&source));
 }
 
-/// A stop took too long, and the resource has ended since: whoever looks finds out, and nobody has to clean up.
+/// A stop timed out, and the resource has ended since. A monitor finds that out, so no cleanup is needed.
 #[test]
 fn what_is_found_not_to_run_is_stopped() {
     let mut status = running();

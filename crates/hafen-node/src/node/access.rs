@@ -1,6 +1,7 @@
-//! Requests of users whom access control lists restrict. They are judged by the member that is asked, which alone knows who
-//! asks: what it then says to the others is its own. Only changes of the configuration are judged where they are made, at the
-//! coordinator.
+//! Access control for clients' requests.
+//!
+//! The member that receives a request checks it, because only that member knows the user. Its messages to the other members carry
+//! its own authority. Only configuration changes are checked by the coordinator, which makes them.
 
 use hafen_cib::acl::{self, Access, Permissions, Rights, User};
 use hafen_cib::views::Resource;
@@ -13,11 +14,12 @@ use super::Node;
 use crate::status_xml;
 
 impl Node {
-    /// Whether a user may ask this at all. What a query may tell and what a change may change is judged with the answer.
+    /// Checks whether a user may make this request. Replies to queries are filtered later, and changes are checked when they are
+    /// made.
     ///
     /// # Errors
     ///
-    /// What the user may not do.
+    /// The user lacks a right. The message names the forbidden action.
     pub fn permits(&self, user: &User, body: &Request) -> Result<(), Failure> {
         let right = body.required().user;
         if matches!(right, UserRight::Filtered | UserRight::Change) || !acl::applies(self.replica.cib(), user)
@@ -58,14 +60,14 @@ impl Node {
         }
     }
 
-    /// A user asks.
+    /// Handles a request of a user to whom ACLs may apply.
     pub(super) fn user_asks(&mut self, request: u64, user: User, mut body: Request) {
         stamp_author(&mut body, &user.name);
         if let Err(failure) = self.permits(&user, &body) {
             return self.reply(request, Reply::Failed(failure));
         }
         match body {
-            // The lists may change before the change has its turn.
+            // The coordinator checks the ACLs, since they may change while the request is queued.
             Request::Change { edits, without_quorum, origin, written } => {
                 let user = Some(Requester { name: user.name, groups: user.groups });
                 self.enqueue_change(request, WantedChange { edits, without_quorum, origin, written, user });
@@ -107,7 +109,7 @@ impl Node {
     }
 }
 
-/// Puts the name of who asks in the place of the one that a client says, for the record.
+/// Replaces the user name that the client put in `origin` with the authenticated one.
 fn stamp_author(body: &mut Request, user: &str) {
     if let Request::Change { origin, .. }
     | Request::Fence { origin, .. }
@@ -124,7 +126,7 @@ fn refusal(user: &User, what: &str) -> Failure {
     Failure::not_permitted(format!("{} may not {what}", user.name))
 }
 
-/// What one user may do with the CIB as it is.
+/// One user's rights on the live CIB.
 struct Judge<'a> {
     user: &'a User,
     live: &'a Cib,
@@ -148,7 +150,7 @@ impl<'a> Judge<'a> {
         self.rights.access(element) >= Access::Readable
     }
 
-    /// Whether the user may read a resource, which may be named by an instance.
+    /// Whether the user may read a resource. `id` may name a clone instance.
     fn sees_resource(&self, id: &str) -> bool {
         let sees = |id: &str| self.live.document().by_id(id).is_some_and(|element| self.reads(element));
         sees(id) || id.split_once(':').is_some_and(|(id, _)| sees(id))
@@ -167,7 +169,7 @@ impl<'a> Judge<'a> {
         self.live.node_states().find(|state| state.attribute("uname") == Some(host))
     }
 
-    /// Who does something to a host itself must be allowed to write its state; to all hosts, the whole status.
+    /// Requires write access to a host's state, or with `None` to the whole status section.
     fn host(&self, host: Option<&str>) -> Result<(), Failure> {
         let element = host.and_then(|host| self.state_of(host)).or_else(|| self.live.status());
         let granted = element.is_some_and(|element| self.writes(element));
@@ -177,8 +179,8 @@ impl<'a> Judge<'a> {
         }
     }
 
-    /// A clean-up deletes a resource's history, and a failure that is reported adds to it; where there is none, what is asked
-    /// is to look at the resource afresh.
+    /// Requires write access to a resource's history, which a cleanup deletes and a reported failure adds to. Without a history
+    /// the request only causes a probe, and needs write access to the resource.
     fn history(&self, what: &str, resource: &str, host: Option<&str>) -> Result<(), Failure> {
         let states = self.live.node_states();
         let states = states.filter(|state| host.is_none_or(|host| state.attribute("uname") == Some(host)));
@@ -197,7 +199,8 @@ impl<'a> Judge<'a> {
         self.need(granted, &format!("{what} {resource}"))
     }
 
-    /// A request that seems to change nothing needs the right too: it replaces a value that is still waiting.
+    /// Checks the right to set a transient attribute. A request that seems to change nothing needs it too, because it replaces a
+    /// delayed value.
     fn attribute(&self, host: &str, name: &str, value: Option<&str>) -> Result<(), Failure> {
         let Some(state) = self.state_of(host) else { return self.host(Some(host)) };
         let with = |value| {
@@ -214,7 +217,7 @@ impl<'a> Judge<'a> {
         verdict.map_err(|denied| Failure::from(&denied))
     }
 
-    /// Whether the user sees a transient attribute. One whose value does not count yet is no part of the CIB.
+    /// Whether the user may read a transient attribute. A delayed one is not in the CIB yet, so the node's state decides.
     fn sees(&self, attribute: &AttributeReport) -> bool {
         let Some(state) = self.state_of(&attribute.host) else { return false };
         let pair = state.descendants().find(|element| {
@@ -223,7 +226,7 @@ impl<'a> Judge<'a> {
         self.reads(pair.unwrap_or(state))
     }
 
-    /// A report without what the user may not see.
+    /// Removes from a status report whatever the user may not read.
     fn report(&self, mut report: StatusReport) -> StatusReport {
         let document = self.live.document();
         report.resources.retain(|resource| self.sees_resource(&resource.id));

@@ -1,13 +1,14 @@
 //! The gate between the coordinator's orders and this host's executor.
 //!
-//! Every order passes the ownership ledger when it is delivered, so all members record the same claims and refuse the same orders.
-//! A refusal is no failed start: nothing enters the history, and the next plan tries again.
+//! Every order passes the ownership ledger when it is delivered, so all members record the same claims and refuse the same
+//! orders. A refusal does not count as a failed start: nothing enters the history, and the next plan tries again.
 //!
-//! Corosync's delivery is agreed, not safe: a host can deliver an order that no other host ever sees. If it ran that start and then
-//! lost its daemon, the others would take the resource for stopped there. So a start waits until all members have acknowledged it.
+//! Corosync's delivery is agreed, not safe: a host can deliver an order that no other host ever sees. If it ran that start and
+//! then lost its daemon, the others would consider the resource stopped there. So a start waits until all members have
+//! acknowledged it.
 //!
-//! A member of a release without the ledger neither refuses nor acknowledges. While one is in the view, the coordinator checks each
-//! order before it sends it.
+//! A member of a release without the ledger neither refuses nor acknowledges. While one is in the view, the coordinator checks
+//! each order before it sends it.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -25,7 +26,7 @@ use crate::replica::{HostState, Refused, Standing, Waiver};
 use crate::testing::Mistake;
 use crate::{claims, events, history};
 
-/// The pause between two probes of a site whose claim is in the way, in milliseconds.
+/// The pause between two probes of a site (a host or remote node) whose claim blocks an order, in milliseconds.
 const PROBE_PAUSE_MS: u64 = 30_000;
 /// The status names at most this many refusals.
 const REFUSALS_SHOWN: usize = 10;
@@ -37,7 +38,7 @@ pub(super) struct Admission {
     waiting: VecDeque<(u64, Admitted<Execute>)>,
     /// The position up to which each member has acknowledged.
     received: BTreeMap<HostId, u64>,
-    /// The position of the last order that another host waits to have acknowledged.
+    /// The position of the last order for another host that needs an acknowledgement.
     due: u64,
     /// The position in this member's last acknowledgement.
     sent: u64,
@@ -53,7 +54,7 @@ impl Admission {
         self.waiting.iter().any(|(_, waiting)| waiting.transition_key == order.transition_key)
     }
 
-    /// Forgets the refusals, since no plan asks for these orders any more.
+    /// Clears the refusals once the cluster has settled, since no plan contains these orders.
     pub(super) fn settled(&mut self) {
         self.refused.clear();
     }
@@ -81,7 +82,7 @@ impl Node {
         };
         self.machine_ordered(in_order, &order);
         let Some(record) = self.replica.change(in_order).hosts.get_mut(&order.host) else { return };
-        // An order for a session with a remote node that is over has no claims. The node rejects it, and so answers the plan.
+        // An order for an ended session with a remote node has no claims. The node rejects it, which gives the plan its result.
         let mut no_session = hafen_ownership::Claims::default();
         let claims = record.status.of_order(&order).map_or(&mut no_session, |status| &mut status.claims);
         let admitted = claims.grant(permit);
@@ -123,7 +124,7 @@ impl Node {
         self.run_here(order);
     }
 
-    /// A member has recorded all orders up to a position.
+    /// Notes that a member has acknowledged all orders up to a position.
     pub(super) fn orders_received(&mut self, host: HostId, position: u64) {
         self.admission.received.insert(host, position);
     }
@@ -134,7 +135,7 @@ impl Node {
             return;
         }
         let (me, Admission { due, sent, .. }) = (self.me().host, &self.admission);
-        // One acknowledgement is under way at a time. The next one covers all orders that came meanwhile.
+        // Only one acknowledgement is in flight at a time. The next one covers all orders that arrived meanwhile.
         let is_back = self.admission.received.get(&me).copied().unwrap_or(0) == *sent;
         let position = *due;
         if due > sent && is_back && self.multicast(&Message::Received { position }) {
@@ -152,7 +153,7 @@ impl Node {
         }
     }
 
-    /// Takes back this host's orders that were not acknowledged in the view that ends. Its next hello shows that they never began.
+    /// Withdraws this host's orders that were not acknowledged before the view ended. Its next hello shows that they never began.
     pub(super) fn withdraw_unacknowledged(&mut self) {
         let me = self.me().host;
         for (_, order) in std::mem::take(&mut self.admission).waiting {
@@ -164,7 +165,7 @@ impl Node {
         }
     }
 
-    /// Adds to a start or promote what only the coordinator knows.
+    /// Adds a waiver to a start or promote: a fact for the ledger that only the coordinator knows.
     pub(super) fn add_waiver(&self, order: &mut Execute, plan: &Plan) {
         if !matches!(order.act(), Some(Act::Start | Act::Promote)) {
             return;
@@ -188,7 +189,7 @@ impl Node {
         }
     }
 
-    /// Why the ledger would refuse an order now. The refusal is recorded.
+    /// Returns the reason why the ledger would refuse an order, and records the refusal. `None` if the order may be sent.
     pub(super) fn check_before_sending(&mut self, order: &Execute) -> Option<String> {
         if let Some(why) = self.unknown_host_forbids(order) {
             return Some(why);
@@ -219,7 +220,7 @@ impl Node {
         why
     }
 
-    /// Whether the history shows the copy on a member, so that no plan should have asked for another one.
+    /// Whether the history shows the blocking copy on a member, so that no plan should have ordered another one.
     fn plan_knew_of(&self, order: &Execute, obstacle: &Obstacle<HostId>) -> bool {
         let site = self.replica.place(obstacle.site).filter(|site| self.can_be_probed(site.id));
         let history = site.and_then(|site| site.status.resources.get(&obstacle.resource));
@@ -237,7 +238,7 @@ impl Node {
         })
     }
 
-    /// Probes a site whose claim the history does not explain. No plan would, and the order would be refused for ever.
+    /// Probes a site whose claim the history does not explain. No plan would probe it, and the order would be refused for ever.
     fn probe_for_evidence(&mut self, refused: &Execute, obstacle: &Obstacle<HostId>) {
         let Some(site) = self.replica.place(obstacle.site).filter(|site| self.can_be_probed(site.id)) else {
             return;
@@ -314,7 +315,8 @@ impl Node {
         refused.filter_map(line).take(REFUSALS_SHOWN).collect()
     }
 
-    /// The sites that may run a resource by the ledger, where the history has no finding: it was erased, or the probe failed.
+    /// Returns the sites that may run a resource according to the ledger, but whose history has no result: it was erased, or the
+    /// probe failed.
     pub(super) fn unconfirmed_sites(&self, resource: &str) -> Vec<&str> {
         let sites = self.replica.places().filter(|site| site.status.claims.may_run(resource));
         let unconfirmed = sites.filter(|site| {
@@ -325,7 +327,8 @@ impl Node {
         unconfirmed.map(|site| site.name).collect()
     }
 
-    /// Why a healthy resource is not stopped for a move: a host that will not be fenced may run anything, so its start would be refused.
+    /// Returns the reason not to stop a healthy resource for a move, if there is one: a host that will not be fenced may run
+    /// anything, so the ledger would refuse the start.
     pub(super) fn would_strand(&self, stop: &Execute, plan: &Plan) -> Option<String> {
         let mut records = self.replica.hosts.values();
         let lost = records.find(|record| record.state == HostState::DaemonLost && record.outdated);

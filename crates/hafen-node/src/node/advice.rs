@@ -1,16 +1,16 @@
-//! What the status advises to do. Its texts are made from the same data that it gives to programs.
+//! Advice in the status. The texts for people are generated from the same data that programs get.
 
 use hafen_protocol::HostId;
 use hafen_protocol::client::Advice;
 
 use super::Node;
 
-/// The advice that the texts of one status give.
+/// The advice given in one status.
 #[derive(Debug, Default)]
 pub(super) struct AdviceList(pub(super) Vec<Advice>);
 
 impl AdviceList {
-    /// Advises something: the words for it.
+    /// Adds advice to the list and returns its text.
     pub(super) fn add(&mut self, advice: Advice) -> String {
         let text = advice.text();
         if !self.0.contains(&advice) {
@@ -21,13 +21,13 @@ impl AdviceList {
 }
 
 impl Node {
-    /// What a part without quorum waits for: the hosts that are not here, and the way out where they are off for good. A host
+    /// Describes what a partition without quorum waits for: the absent hosts, and how to proceed if they are off for good. A host
     /// that sees no other may itself be the one that is cut off.
     pub(super) fn without_quorum(&self, advice_list: &mut AdviceList) -> String {
         let in_ring = |host: &HostId| self.membership.in_ring(*host);
         let configured = &self.replica.configured;
         let absent: Vec<(&HostId, &String)> = configured.iter().filter(|(host, _)| !in_ring(host)).collect();
-        // Where several are off for good, a human vouches for one after the other.
+        // If several hosts are off for good, the operator confirms them one at a time.
         let next = absent.iter().find(|(host, _)| !self.gone_for_good.contains(host)).or(absent.first());
         let Some(&(&next_host, next)) = next else {
             return "the bus has not said that there is one".to_owned();

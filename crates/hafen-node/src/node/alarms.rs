@@ -1,4 +1,7 @@
-//! Alarms: what was found running on several hosts at once is told until an operator has seen to it.
+//! Alarms for resources that were found running on several hosts at once.
+//!
+//! A double run may have damaged data, even if it is over by the time an operator checks. So the alarm is reported until an
+//! operator acknowledges it.
 
 use std::collections::BTreeSet;
 
@@ -11,33 +14,33 @@ use super::replicated::InOrder;
 use super::requests::ClusterRequest;
 use crate::events;
 
-/// Stands for all resources, or for all hosts.
+/// The wildcard for all resources or all hosts.
 const ALL: &str = "*";
 
 impl Node {
-    /// Looks at what the members of a view have just said that they run.
+    /// Checks for double runs in the status that the members of a new view have reported.
     pub(super) fn look_for_doubles(&mut self, in_order: InOrder) {
         for alarm in self.replica.change(in_order).find_doubles() {
             self.tell_alarm(&alarm, "the hosts of the new view say so");
         }
     }
 
-    /// Looks at a resource of which a result has come, at that time in seconds since the Unix epoch.
+    /// Checks a resource for a double run after a result. `at` is the result's time in seconds since the Unix epoch.
     pub(super) fn look_for_double(&mut self, in_order: InOrder, host: HostId, resource: &str, at: u64) {
         if let Some(alarm) = self.replica.change(in_order).find_double_after_result(host, resource, at) {
             self.tell_alarm(&alarm, "a probe or a monitor found it");
         }
     }
 
-    /// The hosts that remember to run a resource that another one runs, too, are to look again: what they remember is forgotten,
-    /// and a probe tells what is the case. Says whether plans have to wait for that, which would stop a healthy resource.
+    /// Handles a resource that several hosts have a record of running: deletes their history of it, so that they probe it again.
+    /// Returns whether plans must wait for that. A plan based on the old records would stop a healthy resource.
     pub(super) fn step_possible_doubles(&mut self) -> bool {
         let possible_doubles: Vec<(HostId, String, bool)> = self
             .replica
             .possible_doubles()
             .map(|(host, resource, can)| (host, resource.to_owned(), can))
             .collect();
-        // A host that has answered may be asked again for a later doubt.
+        // Drop resolved entries, so that a later suspicion probes the host again.
         let is_open = |asked: &(HostId, String)| {
             possible_doubles.iter().any(|(host, resource, _)| (host, resource) == (&asked.0, &asked.1))
         };
@@ -65,12 +68,12 @@ impl Node {
         self.log(event(&alarm.resource, &alarm.hosts_in_words(), how));
     }
 
-    /// The alarms that nobody has acknowledged.
+    /// Returns the unacknowledged alarms.
     pub(super) fn open_alarms(&self) -> Vec<Alarm> {
         self.replica.alarms.iter().filter(|alarm| alarm.acknowledged.is_none()).cloned().collect()
     }
 
-    /// An operator says that he has seen to something.
+    /// Handles an operator's request to acknowledge alarms or to clear fencing records.
     pub(super) fn ask_to_acknowledge(
         &mut self,
         request: u64,
@@ -105,7 +108,7 @@ impl Node {
             );
             return self.refuse(request, "busy", text, fix);
         }
-        // A host without a fencing on record has nothing to forget.
+        // A host without a fencing record has nothing to clear.
         let fencings = chosen(&fencings_of, fenced).unwrap_or_default();
         if alarms.is_empty() && fencings.is_empty() {
             return self.reply(request, Reply::Done { note: None });
@@ -116,7 +119,7 @@ impl Node {
         self.broadcast_request(request, ClusterRequest::Operator(Operator::Replan { cause, acknowledged }));
     }
 
-    /// Everybody hears that an operator has seen to something.
+    /// Applies an operator's acknowledgement on every member.
     pub(super) fn acknowledgement_delivered(&mut self, in_order: InOrder, what: &Acknowledgement) {
         self.replica.change(in_order).acknowledge(what);
         for resource in &what.alarms {

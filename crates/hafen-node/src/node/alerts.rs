@@ -1,7 +1,7 @@
-//! Alerts: programs of the administrator that are told what happens (Pacemaker Explained, "Alerts").
+//! Calls of the administrator's alert agents (Pacemaker Explained, "Alerts").
 //!
-//! An event is told by one member alone: that of an operation or an attribute by the host that it is about, that of a fencing
-//! by the member that says how it ended, that of a host by the first of the members that stay, or by the coordinator.
+//! Only one member calls them for an event. For an operation or an attribute, that is the host concerned. For a fencing, it is
+//! the member that reports the result. For a membership change, it is the first of the remaining members, or the coordinator.
 
 use std::collections::BTreeMap;
 
@@ -15,12 +15,12 @@ use hafen_scheduler::{execution_status, exit_status, rule_holds_at};
 use super::Node;
 use crate::api::{AlertCall, Output};
 
-/// How long an alert's program may take where nothing is configured, in milliseconds.
+/// Default timeout of an alert agent, in milliseconds.
 const TIMEOUT_MS: u64 = 30_000;
-/// What a fencing is called in alerts.
+/// The `CRM_alert_task` of a fencing.
 const FENCED: &str = "st_notify_fence";
 
-/// What an alert may be about: its `select` chooses among them.
+/// The kinds of event that an alert's `select` can choose.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Kind<'a> {
     Node,
@@ -39,7 +39,7 @@ impl Kind<'_> {
         }
     }
 
-    /// Without a choice an alert is told everything but attributes, which may change all the time.
+    /// Whether an alert selects this kind. Without `select`, it gets all kinds except attributes, which may change all the time.
     fn is_chosen(self, alert: Element<'_>) -> bool {
         let Some(select) = alert.child("select") else { return !matches!(self, Self::Attribute(_)) };
         match self {
@@ -56,7 +56,7 @@ impl Kind<'_> {
 
 type Facts = Vec<(&'static str, String)>;
 
-/// The calls that an event leads to: one for each recipient of each alert that wants it.
+/// Returns the calls for an event: one for each recipient of each alert that selects it.
 fn calls(cib: &Cib, kind: Kind<'_>, facts: &Facts, wall_ms: u64) -> Vec<AlertCall> {
     let alerts = cib.section("alerts").into_iter().flat_map(|alerts| alerts.children_named("alert"));
     let mut calls = Vec::new();
@@ -81,7 +81,7 @@ fn call(
     wall_ms: u64,
 ) -> Option<AlertCall> {
     let path = alert.attribute("path").filter(|path| !path.is_empty())?;
-    // What is said of the recipient counts before what is said of the alert.
+    // The recipient's settings override the alert's.
     let owners = || recipient.into_iter().chain([alert]);
     let holds = |rule: Element<'_>| rule_holds_at(rule, wall_ms / 1000);
     let meta =
@@ -117,7 +117,7 @@ impl Node {
         self.outputs.extend(calls.into_iter().map(|call| Output::Alert(Box::new(call))));
     }
 
-    /// A host came (`member`) or went (`lost`).
+    /// Sends alerts for a host that joined (`member`) or left (`lost`).
     pub(super) fn alert_node(&mut self, host: HostId, state: &str) {
         let facts = vec![
             ("node", self.replica.uname(host)),
@@ -127,7 +127,7 @@ impl Node {
         self.alert(Kind::Node, &facts);
     }
 
-    /// An operation ended on this host. That a probe found what was expected is told to nobody.
+    /// Sends alerts for an operation that ended on this host, except for a probe with the expected result.
     pub(super) fn alert_operation(&mut self, result: &OperationResult) {
         let order = &result.order;
         let expected =
@@ -153,7 +153,6 @@ impl Node {
         self.alert(Kind::Resource, &facts);
     }
 
-    /// A fencing ended.
     pub(super) fn alert_fencing(&mut self, start: &FenceStart, result: &FenceResult) {
         let by = self.replica.uname(start.by.host);
         let (rc, outcome) = match &result.outcome {
@@ -172,7 +171,7 @@ impl Node {
         self.alert(Kind::Fencing, &facts);
     }
 
-    /// A transient attribute of this host changed.
+    /// Sends alerts for a changed transient attribute of this host.
     pub(super) fn alert_attribute(&mut self, host: HostId, name: &str, value: Option<&str>) {
         let facts = vec![
             ("node", self.replica.uname(host)),
@@ -238,11 +237,11 @@ mod tests {
             <nvpair id="new-to" name="to" value="new"/></instance_attributes>
         <instance_attributes id="old"><nvpair id="old-to" name="to" value="old"/></instance_attributes>
         </alert></alerts></configuration><status/></cib>"#;
-    /// The first of January of 2026.
+    /// 1 January 2026, 00:00 UTC.
     const MIDNIGHT_MS: u64 = 1_767_225_600_000;
     const HOUR_MS: u64 = 3_600_000;
 
-    /// Whom the alert pages at a moment.
+    /// Returns the `to` attribute that the alert gets at a time, or `None` if it is disabled then.
     fn paged(wall_ms: u64) -> Option<String> {
         let cib = Cib::parse(RULED).expect("a CIB");
         let mut calls = calls(&cib, Kind::Node, &Vec::new(), wall_ms);

@@ -1,4 +1,4 @@
-//! Transient attributes as attrd keeps them: a new value may wait for further changes before it counts.
+//! Transient attributes with dampening, as in Pacemaker's attrd: a new value may be delayed before it takes effect.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,29 +13,30 @@ use super::replicated::InOrder;
 const ATTRIBUTE_BYTES_MAXIMUM: usize = 64 << 10;
 
 const NAME_BYTES_MAXIMUM: usize = 1 << 10;
-/// Limit of all attributes and delays of a host. They are part of its greeting, with those of the remote nodes that it is connected to.
+/// Limit of all attributes and delays of a host. They are part of its hello, with those of the remote nodes that it is connected
+/// to.
 const HOST_BYTES_MAXIMUM: usize = 2 << 20;
 const REMOTE_BYTES_MAXIMUM: usize = 256 << 10;
-/// What an entry counts for beside its name and value.
+/// The overhead counted for each entry, besides its name and value.
 const ENTRY_BYTES: usize = 64;
 const DELAY_MS_MAXIMUM: u64 = 24 * 3_600_000;
-/// The status names values that wait longer than this, up to a number.
+/// The status lists values that are delayed for longer than this, up to `REPORTED_MAXIMUM` of them.
 const REPORTED_DELAY_MS: u64 = 60_000;
 const REPORTED_MAXIMUM: usize = 10;
 
-/// However often it changes, a value waits no longer than so many times its time.
+/// Limit of a value's total delay, as a multiple of its dampening, however often it changes.
 const DAMPING_ROUNDS_MAXIMUM: u64 = 5;
 
-/// The coordinator's clock for values that wait.
+/// The coordinator's timers for delayed values.
 #[derive(Debug, Default)]
 pub(super) struct Dampings {
-    /// By attribute: when its values count, and when the first of them began to wait.
+    /// For each attribute: when its values take effect, and when the first of them began to wait.
     due: BTreeMap<String, (u64, u64)>,
     said: BTreeSet<String>,
 }
 
 impl Node {
-    /// The coordinator lets values count whose time is over, those of all hosts and of all such attributes at once.
+    /// On the coordinator, releases the values whose delay has expired, for all hosts and all due attributes at once.
     pub(super) fn step_dampings(&mut self) {
         if !self.is_coordinator() {
             return;
@@ -61,7 +62,7 @@ impl Node {
         }
     }
 
-    /// A value changed once more: it waits anew.
+    /// Restarts an attribute's delay after another change.
     fn damp_anew(&mut self, name: &str, wait_ms: u64) {
         let now_ms = self.now.monotonic_ms;
         if let Some((due, began)) = self.planner.dampings.due.get_mut(name) {
@@ -70,7 +71,7 @@ impl Node {
         }
     }
 
-    /// Names the values that wait for long. Their author would otherwise see no effect, and no reason.
+    /// Returns warnings for values with a long delay. The user would otherwise see no effect, and no reason.
     pub(super) fn delay_warnings(&self) -> Vec<String> {
         let waiting = self
             .replica
@@ -88,14 +89,14 @@ impl Node {
             .collect()
     }
 
-    /// When the coordinator must be woken.
+    /// Returns when the coordinator's next delay expires.
     pub(super) fn damping_timeout(&self) -> Option<u64> {
         let dampings = &self.planner.dampings;
         let unsaid = dampings.due.iter().filter(|(name, _)| !dampings.said.contains(*name));
         unsaid.map(|(_, (due, _))| *due).min().filter(|_| self.is_coordinator())
     }
 
-    /// The update that a client asks for; nothing, and an answer, where it cannot be.
+    /// Validates a client's request and builds the update. If it is invalid, replies with an error and returns `None`.
     pub(super) fn checked_update(
         &mut self,
         request: u64,
@@ -119,7 +120,7 @@ impl Node {
         Some(AttributeUpdate { host, name, value, dampen_ms: dampen_ms.filter(|_| is_new) })
     }
 
-    /// The error has what is wrong, and what to do.
+    /// Checks an update against the limits. An error has the problem and a hint.
     fn check_limits(
         &self,
         node: HostId,
@@ -159,14 +160,14 @@ impl Node {
         Ok(())
     }
 
-    /// How long a node's values of an attribute wait. `given` is the delay that comes with an update. The hosts share theirs.
-    /// That of a remote node counts only for itself, and only while no host has one.
+    /// Returns the delay of an attribute on a node. `given` is the delay that comes with an update. Hosts share their delay. A
+    /// remote node's applies only to that node, and only while no host has one.
     fn dampening(&self, node: HostId, name: &str, given: Option<u64>) -> Option<u64> {
         let longest = |counts: &dyn Fn(HostId, HostId) -> bool| {
             let places = self.replica.places().filter(|place| counts(place.id, place.host));
             places.filter_map(|place| place.status.dampening.get(name)).copied().max()
         };
-        // A release without the ledger shares all, and all members must come to the same state.
+        // A release without the ledger shares all delays, and all members must reach the same state.
         if !self.all_have_ledger() {
             return given.or_else(|| longest(&|_, _| true));
         }
@@ -177,7 +178,7 @@ impl Node {
         }
     }
 
-    /// A new value is known to all: it counts now, or waits.
+    /// Applies a delivered update: the value takes effect at once, or is delayed.
     pub(super) fn attribute_update_delivered(
         &mut self,
         in_order: InOrder,
@@ -210,7 +211,7 @@ impl Node {
         }
     }
 
-    /// The waiting values of these attributes count from now on, on all hosts at once.
+    /// Applies the delayed values of these attributes, on all hosts at once.
     pub(super) fn waiting_values_count(
         &mut self,
         in_order: InOrder,
@@ -229,7 +230,7 @@ impl Node {
         }
     }
 
-    /// Values as they were set last.
+    /// Returns the latest values of attributes, including delayed ones.
     pub(super) fn latest_attributes(&self, name: Option<&str>, host: Option<HostId>) -> Vec<AttributeReport> {
         let mut attributes = Vec::new();
         for place in self.replica.places().filter(|place| host.is_none_or(|host| host == place.id)) {
@@ -244,7 +245,7 @@ impl Node {
     }
 }
 
-/// A value as it was set last, whether or not it counts yet.
+/// Returns an attribute's latest value, even if it is still delayed.
 fn latest(status: &HostStatus, name: &str) -> Option<String> {
     match status.damped.get(name) {
         Some(damped) => damped.value.clone(),
@@ -252,7 +253,7 @@ fn latest(status: &HostStatus, name: &str) -> Option<String> {
     }
 }
 
-/// `value++` and `value+=2` add to the number that the attribute has; anything else is the value itself.
+/// Expands `value++` and `value+=2`, which add to the attribute's current number. Any other text is taken literally.
 fn expanded(name: &str, value: &str, current: Option<&str>) -> String {
     let operator = |prefix: &str| value.strip_prefix(prefix).filter(|rest| rest.starts_with('+'));
     let added = match operator(name).or_else(|| operator("value")) {

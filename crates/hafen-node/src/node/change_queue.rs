@@ -1,5 +1,7 @@
-//! The coordinator makes the changes of the configuration, against the state as it is. What is asked for while one is on
-//! its way comes together in the next one: so many clients cost no more messages and syncs than one (group commit).
+//! The coordinator's queue of configuration changes.
+//!
+//! Only the coordinator makes changes, and it applies each request to the current configuration. Requests that arrive while a
+//! change is in flight are batched into the next one. Many clients then cost no more messages and syncs than one (group commit).
 
 use std::collections::VecDeque;
 
@@ -14,16 +16,16 @@ use super::Node;
 use super::changes::no_quorum;
 use crate::edits;
 
-/// At most so many requests come together in one change.
+/// Limit of the requests in one batch.
 const TOGETHER_MAXIMUM: usize = 64;
-/// Requests come together while their edits are not longer than this.
+/// Limit of the total size of a batch's edits.
 const TOGETHER_BYTES_MAXIMUM: usize = 256 << 10;
-/// So many configurations of before are kept: a change that was made against one of them is merged.
+/// Number of earlier configurations to keep. A patchset made against one of them can be merged.
 const PAST_MAXIMUM: usize = 8;
-/// At most so many origins of a change are named.
+/// Limit of the origins that a change names.
 const ORIGINS_MAXIMUM: usize = 4;
 
-/// What somebody waits for.
+/// A queued request.
 #[derive(Debug)]
 struct Waiting {
     member: MemberId,
@@ -31,21 +33,21 @@ struct Waiting {
     asking: WantedChange,
 }
 
-/// What the coordinator was asked for and has not made.
+/// The requests that the coordinator has not applied yet.
 #[derive(Debug, Default)]
 pub(super) struct ChangeQueue {
     queue: VecDeque<Waiting>,
-    /// How many at the front of the queue are in a change that is on its way.
+    /// Number of requests at the front of the queue that are in the change in flight.
     under_way: usize,
-    /// The last configurations before the present one, the newest last.
+    /// The most recent earlier configurations, the newest last.
     past: VecDeque<Cib>,
 }
 
-/// Which request of several it was that failed; nothing where only all together tell.
+/// The index of the request that failed, and the error. The index is `None` if only the batch as a whole failed.
 type Fault = (Option<usize>, Failure);
 
 impl Node {
-    /// A member asks for a change. One that asks a coordinator of before asks again.
+    /// Queues a member's request. One meant for an earlier coordinator is ignored, since the member sends it again.
     pub(super) fn change_asked(&mut self, member: MemberId, asked: ChangeAsked) {
         if self.is_coordinator() && asked.succession == self.membership.successions {
             let ChangeAsked { request, asking, .. } = asked;
@@ -53,7 +55,8 @@ impl Node {
         }
     }
 
-    /// An own change came back in the total order. Where another one of this member's came first, it is made anew.
+    /// Handles the delivery of this member's own batch. If another of its changes came first, the batch was not applied, and is
+    /// built again.
     pub(super) fn batch_delivered(&mut self, answers: &[(MemberId, u64)], applied: bool) {
         if answers.is_empty() {
             return;
@@ -64,7 +67,7 @@ impl Node {
         self.change_queue.under_way = 0;
     }
 
-    /// Makes the next change, when none is on its way.
+    /// Builds and sends the next change, unless one is in flight.
     pub(super) fn step_change_queue(&mut self) {
         while self.change_queue.under_way == 0 && !self.change_queue.queue.is_empty() && self.is_coordinator()
         {
@@ -92,7 +95,7 @@ impl Node {
         }
     }
 
-    /// Answers the first request. False: there is no room for that now.
+    /// Replies to the first request. Returns false if the bus has no room.
     fn answer_front(&mut self, failure: Option<Failure>) -> bool {
         let Some(&Waiting { member, request, .. }) = self.change_queue.queue.front() else { return false };
         if member == self.me() {
@@ -104,7 +107,8 @@ impl Node {
         true
     }
 
-    /// A change with as many requests as go together, and how many they are; what fails comes to be the first of its own.
+    /// Builds a change from as many requests as fit, and returns their number with it. On an error the batch shrinks, until the
+    /// failing request is the first and fails alone.
     fn make_together(&self, forced: bool) -> (usize, Result<Option<Change>, Failure>) {
         let mut bytes = 0;
         let fits = |asked: &&Waiting| {
@@ -122,7 +126,7 @@ impl Node {
         }
     }
 
-    /// The change that the first requests lead to; nothing where they change nothing.
+    /// Builds the change for the first `count` requests. `None` if they change nothing.
     fn make(&self, count: usize, forced: bool) -> Result<Option<Change>, Fault> {
         let base = self.replica.cib();
         let mut next = base.clone();
@@ -158,8 +162,8 @@ impl Node {
         }))
     }
 
-    /// What a patchset against a version of before comes to in the configuration as it is now: where others changed other objects
-    /// meanwhile, nobody has to begin again.
+    /// Merges a patchset made against an earlier version into the current configuration. The client then need not retry if others
+    /// have changed only other objects.
     fn merged(&self, now: &Cib, edits: &[Edit]) -> Option<Cib> {
         let [Edit::Patch { xml }] = edits else { return None };
         let patchset = Patchset::from_xml(xml).ok()?;
@@ -171,8 +175,8 @@ impl Node {
         Some(merged)
     }
 
-    /// The configuration with what one request asks for, and the next epoch: an edit that is made against a version (`Edit::Patch`)
-    /// then fails where another changed the same object first.
+    /// Applies one request to the configuration and increments the epoch. An edit made against a version (`Edit::Patch`) then
+    /// fails if another request changed the same object first.
     fn edited(&self, before: Cib, asked: &Waiting, forced: bool) -> Result<Cib, Failure> {
         let Waiting { member, asking, .. } = asked;
         if forced && !asking.without_quorum {
@@ -199,7 +203,7 @@ impl Node {
         Ok(next)
     }
 
-    /// Who asked, and where, for the record.
+    /// Lists the users and hosts that the requests came from, for the log.
     fn origins<'a>(&self, asked: impl Iterator<Item = &'a Waiting>) -> String {
         let mut origins: Vec<String> = Vec::new();
         for Waiting { member, asking, .. } in asked {
@@ -215,8 +219,8 @@ impl Node {
     }
 }
 
-/// Writes into the CIB who changed it last, when and where, as Pacemaker does: no digest counts that. Without a time of the
-/// client's it stays as it was, whatever the client wrote there.
+/// Records the author, time and host of the last change in the CIB, as Pacemaker does. Digests ignore these attributes. If the
+/// client sent no time, they keep their old values, whatever the edit wrote there.
 fn stamp_author(asking: &WantedChange, cib: &mut Cib, before: &Cib, uname: &str) {
     let Some(written) = &asking.written else { return cib.sign_as(before) };
     let (said, client) = asking.origin.split_once(": ").unwrap_or(("", &asking.origin));
@@ -228,7 +232,7 @@ fn user(asker: &Requester) -> User {
     User { name: asker.name.clone(), groups: asker.groups.clone() }
 }
 
-/// How long an edit is, nearly.
+/// Returns the approximate size of an edit in bytes.
 fn length(edit: &Edit) -> usize {
     match edit {
         Edit::ReplaceAll { xml } | Edit::Patch { xml } | Edit::Create { xml, .. } | Edit::Put { xml, .. } => {

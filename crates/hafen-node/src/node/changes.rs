@@ -1,5 +1,8 @@
-//! Changes of the configuration that clients ask for: the coordinator is asked to make them (`change_queue.rs`), and a client
-//! is answered when its change is acknowledged.
+//! Clients' configuration changes, on the member that received them.
+//!
+//! The member forwards each request to the coordinator (`change_queue.rs`). It reports success only when the change is on enough
+//! disks, or a failure could undo a change that the client relies on. If a new view makes the outcome uncertain, the reply says
+//! so.
 
 use hafen_protocol::MemberId;
 use hafen_protocol::client::{Failure, Reply};
@@ -9,17 +12,17 @@ use super::Node;
 use super::requests::REQUESTS_MAXIMUM;
 use crate::membership::Phase;
 
-/// How long a change may take before its client is told that it did not come to pass, in milliseconds.
+/// Timeout of a change request, in milliseconds.
 const CHANGE_TIMEOUT_MS: u64 = 30_000;
 
-/// How far a change is.
+/// The progress of a change request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum State {
-    /// The coordinator is to be asked, perhaps again.
+    /// The request has to be sent to the coordinator, perhaps again.
     Waiting,
-    /// The coordinator was asked.
+    /// The request was sent to the coordinator.
     Sent,
-    /// Applied at that position, and not acknowledged.
+    /// Applied at this position, but not yet on enough disks.
     Applied(u64),
     /// Applied in a view that has ended.
     Unsure,
@@ -31,12 +34,12 @@ pub(super) struct ChangeRequest {
     pub(super) asking: WantedChange,
     pub(super) state: State,
     pub(super) deadline_ms: u64,
-    /// It was sent in a view that ended before it came back: others may have applied it.
+    /// Whether it was sent in a view that ended before the delivery. Other members may have applied it.
     pub(super) perhaps_applied: bool,
 }
 
 impl Node {
-    /// A client asks for a change; it waits for its turn.
+    /// Queues a client's change request.
     pub(super) fn enqueue_change(&mut self, request: u64, asking: WantedChange) {
         if self.requests.changes.len() >= REQUESTS_MAXIMUM {
             let text = "too many changes wait already".to_string();
@@ -51,7 +54,8 @@ impl Node {
         self.requests.changes.insert(request, change);
     }
 
-    /// In a new view, either this member's own state was the coordinator's, changes and all, or a copy replaced it.
+    /// Resolves the changes that were applied in an earlier view. They stay if this member's state was the coordinator's. If a
+    /// copy replaced the state, their outcome is unknown.
     pub(super) fn requests_synchronised(&mut self) {
         let position = self.membership.position;
         let kept = self.membership.synchronised.contains(&self.me().host);
@@ -79,7 +83,7 @@ impl Node {
         self.refuse(request, "unknown-outcome", text, "look with `hafen config show` whether it is there");
     }
 
-    /// What was asked for came with a change at this position.
+    /// Marks this member's requests in a delivered change as applied at this position.
     pub(super) fn changes_applied(&mut self, answers: &[(MemberId, u64)], position: u64) {
         let me = self.me();
         for (_, request) in answers.iter().filter(|(member, _)| *member == me) {
@@ -89,11 +93,11 @@ impl Node {
         }
     }
 
-    /// The coordinator answers a client of this member: there is nothing to change, or it cannot be done.
+    /// Handles the coordinator's reply to a request that failed, or that changes nothing (`None`).
     pub(super) fn change_answered(&mut self, request: u64, failure: Option<Failure>) {
         let Some(change) = self.requests.changes.get_mut(&request) else { return };
         let Some(failure) = failure else {
-            // What is there already counts as done when it is acknowledged.
+            // A request that changes nothing succeeds once the last applied change is on enough disks.
             change.state = State::Applied(self.requests.applied_at.unwrap_or(0));
             return;
         };
@@ -106,7 +110,7 @@ impl Node {
         }
     }
 
-    /// Another coordinator took over within the view: what the one before did not do, it never will.
+    /// Queues sent requests again after the coordinator changed within the view. The previous one will never apply them.
     pub(super) fn ask_again(&mut self) {
         for change in self.requests.changes.values_mut().filter(|change| change.state == State::Sent) {
             change.state = State::Waiting;
@@ -142,7 +146,7 @@ impl Node {
         }
     }
 
-    /// Asks the coordinator for what waits.
+    /// Sends the waiting requests to the coordinator.
     pub(super) fn send_changes(&mut self) {
         let changes = self.requests.changes.iter();
         let waiting =
@@ -154,7 +158,7 @@ impl Node {
         }
     }
 
-    /// Asks for one change, or refuses it. False: nobody can be asked now.
+    /// Sends one request to the coordinator, or rejects it. Returns false if it cannot be sent yet.
     fn send_change(&mut self, request: u64) -> bool {
         let Some(change) = self.requests.changes.get(&request) else { return true };
         let lost = self.quorum.quorate() == Some(false);
@@ -181,7 +185,7 @@ impl Node {
     }
 }
 
-/// Why nothing can be changed without quorum.
+/// The error for a change without quorum.
 pub(super) fn no_quorum() -> Failure {
     let mend =
         "Bring more hosts back: `hafen quorum` shows who is missing, and what to do when one is off for good";

@@ -1,11 +1,12 @@
-//! Finds copies that the cluster did not start, and pauses those of VMs.
+//! Finds foreign copies, which the cluster did not start, and pauses those of VMs.
 //!
-//! Somebody can start a resource by hand on a second host, where no monitor watches it. So each host lists its domains and probes its
-//! other resources again. These checks stay outside of the total order: only a finding is published (`replica/copies.rs`).
+//! A user can start a resource by hand on a second host, where no monitor checks it. So each host lists its domains and probes
+//! its other resources again. These checks stay outside the total order: only a finding is published (`replica/copies.rs`).
 //!
-//! Two hosts' checks happen at different times, and a VM can migrate between them. An overlap therefore needs three checks in causal
-//! order. This host finds the copy and publishes a challenge. Another host then finds its own copy running, and confirms. This host then
-//! finds the same instance still running. Without the last two, a `virsh migrate` would raise an alarm and pause the only copy.
+//! Two hosts' checks happen at different times, and a VM can migrate between them. An overlap therefore needs three checks in
+//! causal order. This host finds the copy and publishes a challenge. Another host then finds its own copy running, and confirms.
+//! This host then finds the same instance still running. Without the last two, a `virsh migrate` would raise an alarm and pause
+//! the only copy.
 
 mod probes;
 
@@ -30,9 +31,9 @@ const LISTING_INTERVAL_MS: u64 = 5_000;
 const CONFIRMATION_VALID_MS: u64 = 5_000;
 /// The time until a copy is paused again.
 const PAUSE_INTERVAL_MS: u64 = 3_000;
-/// The same after a pause has failed.
+/// The time until a failed pause is retried.
 const PAUSE_RETRY_MS: u64 = 30_000;
-/// A copy that appears between two listings within this time has a known beginning.
+/// A copy's start time counts as exact if it appeared between two listings at most this far apart.
 const EXACT_WITHIN_S: u64 = 15;
 /// Limit of a host's foreign copies, so that its report stays small.
 const FOREIGN_COPIES_MAXIMUM: usize = 200;
@@ -50,24 +51,24 @@ pub enum CopyCommand {
     Pause(String, u64),
     /// Run a probe outside of the executor. Answered by [`CopyResult::Probed`].
     Probe(Box<Admitted<Execute>>),
-    /// Kill that probe. It is still answered.
+    /// Kill the running probe. It is still answered.
     CancelProbe,
 }
 
 /// The daemon's report in the search for foreign copies.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CopyResult {
-    /// It can carry out commands. A node issues none before this.
+    /// The daemon can carry out commands. The node issues none before this.
     Ready,
-    /// The host's domains, or nothing if the listing failed.
+    /// The host's domains, or `None` if the listing failed.
     Listed(Option<Listing>),
-    /// The resource, and why its copy could not be paused.
+    /// The resource, and the result of pausing its copy.
     Paused(String, Result<(), String>),
-    /// The probe's exit status, or nothing if the agent did not end by itself.
+    /// The probe's exit status, or `None` if the agent did not exit by itself.
     Probed(Option<i32>),
 }
 
-/// The other hosts' reports when a check began. A check can answer only what was known before it.
+/// The other hosts' reports as of the start of a check. A check can answer only challenges that were known before it began.
 type Reports = BTreeMap<HostId, CopyReport>;
 
 /// This host's search for foreign copies.
@@ -180,7 +181,7 @@ impl Node {
         }
     }
 
-    /// Raises and ends alarms after a host's attributes have changed, and has this host answer at once.
+    /// Raises and ends alarms after a host's report has changed, and makes this host check again at once.
     pub(super) fn copies_delivered(&mut self, in_order: InOrder, host: HostId, changed: &[String]) {
         if !changed.iter().any(|name| name == COPIES_ATTRIBUTE) {
             return;
@@ -301,7 +302,7 @@ impl Node {
         }
     }
 
-    /// A number that no host has answered yet.
+    /// Returns a new challenge, higher than any that a host has answered.
     fn new_challenge(&mut self, resource: &str, reports: &Reports) -> u64 {
         self.copies.challenged_at.insert(resource.to_owned(), self.now.monotonic_ms);
         let answered =
@@ -321,7 +322,8 @@ impl Node {
         })
     }
 
-    /// An overlap begins with answers to the current challenge. It lasts while the other copies run.
+    /// Updates the hosts on which copies overlap. An overlap begins with answers to the current challenge, and lasts while the
+    /// other copies run.
     fn update_overlap(&self, resource: &str, copy: &mut ForeignCopy, reports: &Reports) {
         let counts =
             |challenge: u64| copy.is_running && (challenge == copy.challenge || !copy.overlap.is_empty());
@@ -340,7 +342,7 @@ impl Node {
         let now_ms = self.now.monotonic_ms;
         let Some(copy) = self.copies.report.foreign.get(resource) else { return };
         let (instance, challenge) = (copy.instance, copy.challenge);
-        // The alarm comes first. A report that is replaced before its delivery would raise none.
+        // Wait for the alarm first. A report that is replaced before its delivery would raise none.
         let is_alarmed =
             self.published_report().foreign.get(resource).is_some_and(|own| !own.overlap.is_empty());
         let is_due = self.copies.pause_at.get(resource).is_none_or(|at| now_ms >= *at);

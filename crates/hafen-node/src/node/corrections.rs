@@ -1,4 +1,5 @@
-//! Lists where the cluster departs from Pacemaker's rules: for its plans, and for the previews and explanations of clients.
+//! Lists the cases in which the cluster overrides Pacemaker's rules. Plans apply the list, and clients get it for their previews
+//! and explanations.
 
 use std::collections::BTreeMap;
 
@@ -8,11 +9,12 @@ use hafen_scheduler::corrections::{self, Correction, Effect};
 use super::Node;
 use crate::dependencies::Dependencies;
 
-/// Previews and explanations mention only operations that have run this long. Most others end before anybody has read that.
+/// Previews and explanations mention only operations that have run this long. Most shorter ones end before the user has read the
+/// text.
 const LONG_OPERATION_SECONDS: u64 = 5;
 
 impl Node {
-    /// The changes of the scheduler's input.
+    /// Returns the corrections that plans apply to the scheduler's input.
     pub(super) fn corrections(&self) -> Vec<Correction> {
         let each = |effect, text: &'static str| move |id: &str| Correction::new(id, effect, text);
         let paused = each(Effect::Stopped, "could not connect, and counts as stopped until its next try");
@@ -54,7 +56,8 @@ impl Node {
         found
     }
 
-    /// By Pacemaker's rules these would restart. The cluster probes first.
+    /// Returns corrections for the dependents of unprobed resources. Pacemaker's rules would restart them, but the cluster probes
+    /// first.
     fn dependents_of_unprobed(&self, unprobed: &[Correction]) -> Vec<Correction> {
         if unprobed.is_empty() {
             return Vec::new();

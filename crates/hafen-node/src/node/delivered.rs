@@ -1,4 +1,7 @@
-//! The ordered messages of a synchronised member: each changes the replicated state alike on all of them.
+//! Applies the ordered messages on a synchronised member.
+//!
+//! Every member gets the same messages in the same order, and must change its replicated state in the same way. Otherwise members
+//! would disagree on what runs where. Messages that only the coordinator may send are ignored from any other member.
 
 use std::sync::Arc;
 
@@ -112,7 +115,7 @@ impl Node {
         }
     }
 
-    /// Something happened that no plan knows of: the cluster is not settled, and must be planned again.
+    /// Marks the cluster as unsettled and requests a new plan, after an event that no plan expected.
     pub(super) fn request_replan(&mut self, position: u64, cause: impl Into<Cause>) {
         self.requests.unsettled(position);
         self.planner.request_replan(cause);
@@ -174,9 +177,9 @@ impl Node {
         }
     }
 
-    /// A migration begins: from now on the resource may be at its target.
+    /// Records that a migration begins: from here on, the resource may be on its target.
     pub(super) fn expect_arrival(&mut self, in_order: InOrder, order: &Execute) {
-        // A release without the ledger does not follow open migrations, and all members must come to the same state.
+        // A release without the ledger does not track open migrations, and all members must reach the same state.
         let is_followed = self.all_have_ledger();
         let record = self
             .replica
@@ -191,13 +194,13 @@ impl Node {
         }
     }
 
-    /// A migration may have ended after its target was fenced. The target may then be on again, and run the resource before its
-    /// daemon is here. The hosts' clocks cannot show which came first.
+    /// Handles a migration that may have ended after its target was fenced. The target may then be on again, and run the resource
+    /// before its daemon has joined. The hosts' clocks cannot show which came first.
     fn note_late_arrival(&mut self, in_order: InOrder, result: &OperationResult) {
         let order = &result.order;
         let may_be_there = result.rc == 0 || result.op_status != 0;
         let Some(target) = self.replica.target_of(order).filter(|_| may_be_there) else { return };
-        // A release without the ledger does not know the mark, and all members must come to the same state.
+        // A release without the ledger does not know this flag, and all members must reach the same state.
         let is_marked = self.all_have_ledger();
         let Some(record) = self.replica.change(in_order).hosts.get_mut(&target) else { return };
         if !matches!(record.state, HostState::Down { .. }) {
@@ -254,7 +257,7 @@ impl Node {
             self.replica.change(in_order).doubt_unconfirmed_copies(&result.order);
         }
         if from == self.me() {
-            // Remembered first: what the executor may forget must be on record here.
+            // Write the checkpoint first: the executor may drop a result once it is acknowledged.
             self.remember();
             self.outputs.push_back(Output::AcknowledgeResults { through: result.sequence });
         }
@@ -274,7 +277,7 @@ impl Node {
             self.local.mark_dirty();
             self.note_late_arrival(in_order, result);
         }
-        // Most results in a cluster with many remote nodes say that a resource is not there.
+        // In a cluster with many remote nodes most results are "not running", and most of those need no check.
         let is_absent = order.place.is_some() && result.rc == history::RC_NOT_RUNNING;
         if !is_absent || self.replica.watches_for_double(&order.resource) {
             self.look_for_double(in_order, from.host, &order.resource, result.ended_wall_ms / 1000);
@@ -315,7 +318,7 @@ impl Node {
         let Some(record) = self.replica.change(in_order).place_mut(host) else { return };
         let (uname, speaker) = (record.name.to_owned(), record.host);
         if operation.is_none() && *record.state != HostState::Member {
-            // A host that cannot be probed afresh keeps its history: it is all that is known of what runs there.
+            // A host that cannot be probed again keeps its history, which is the only record of what runs there.
             return;
         }
         match &operation {
@@ -445,7 +448,7 @@ impl Node {
 }
 
 impl Node {
-    /// Somebody said that a resource has failed.
+    /// Records a failure that a client has reported for a resource.
     fn failure_asserted(
         &mut self,
         in_order: InOrder,

@@ -1,7 +1,8 @@
-//! A host that stops Hafen and keeps its resources, as in maintenance mode, disarms its watchdog.
+//! Records which hosts have disarmed their watchdogs.
 //!
-//! From then on the watchdog's timeout proves nothing about it. That is stored in the configuration first, because the other daemons
-//! may restart, and only a majority can count on a watchdog.
+//! A host that stops Hafen and keeps its resources, as in maintenance mode, disarms its watchdog. The watchdog's timeout then
+//! proves nothing about that host, and relying on it would start its resources twice. So the fact is stored in the configuration
+//! first: the other daemons may restart, and only a majority can rely on a watchdog.
 
 use hafen_cib::Element;
 use hafen_protocol::HostId;
@@ -14,13 +15,13 @@ use crate::replica::{HostRecord, HostState};
 const DISARMED: &str = "watchdog-disarmed";
 
 impl Node {
-    /// Whether the configuration says that a host's watchdog may be disarmed.
+    /// Whether the configuration marks a host's watchdog as possibly disarmed.
     fn is_marked_disarmed(&self, uname: &str) -> bool {
         let node = self.replica.cib().configured_node(uname);
         node.is_some_and(|node| node.attributes().get(DISARMED).is_some())
     }
 
-    /// Why a host's watchdog may not reset it, if that is so.
+    /// Returns the reason why a host's watchdog might not reset it, if there is one.
     pub(super) fn why_disarmed(&self, uname: &str) -> Option<String> {
         if self.is_marked_disarmed(uname) {
             return Some("its watchdog was disarmed when hafen was stopped there".to_owned());
@@ -33,7 +34,7 @@ impl Node {
         ))
     }
 
-    /// Whether this host may live on without its daemon and its watchdog.
+    /// Whether this host may keep running without its daemon and its watchdog.
     #[must_use]
     pub fn may_disarm_watchdog(&self) -> bool {
         let record = self.replica.hosts.get(&self.me().host);
@@ -54,7 +55,7 @@ impl Node {
         can_record && (!self.is_marked_disarmed(&name) || self.own_change_is_open())
     }
 
-    /// The edits that bring these attributes up to date. A daemon arms its watchdog when it joins.
+    /// Returns the edits that bring the `watchdog-disarmed` attributes up to date. A daemon arms its watchdog when it joins.
     pub(super) fn watchdog_edits(&self) -> Vec<Edit> {
         let is_armed = self.replica.properties().watchdog_device_timeout_ms > 0;
         if !is_armed {
@@ -72,7 +73,7 @@ impl Node {
             if is_wanted == node.attributes().get(DISARMED).is_some() {
                 return None;
             }
-            // An empty set would stay in the configuration.
+            // Delete the whole set if this is its only attribute. An empty set would stay in the configuration.
             let is_only =
                 |set: &Element<'_>| set.children().all(|pair| pair.attribute("name") == Some(DISARMED));
             let own_set =

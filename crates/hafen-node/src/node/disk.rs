@@ -1,4 +1,7 @@
-//! What is on the disk, who else has it, and when a change counts as acknowledged.
+//! Persists changes, and decides when a change is committed.
+//!
+//! A change that was acknowledged to a client must survive the next election. So each member announces how far its disk has come,
+//! and a change counts only when it is on enough disks. Otherwise hosts that lack it could form a majority and discard it.
 
 use std::collections::VecDeque;
 
@@ -13,26 +16,26 @@ use crate::replica::HostState;
 use crate::store::{ChangeRecord, Ticket};
 use crate::testing::Mistake;
 
-/// This member's part in acknowledging.
+/// This member's progress in persisting changes.
 #[derive(Debug, Default)]
 pub(super) struct Disk {
-    /// What waits for the disk: the store's ticket, and the position in the view that it stands for.
+    /// Writes in progress: the store's ticket, and the position in the view that it covers.
     waiting: VecDeque<(Ticket, u64)>,
-    /// Up to which position everything is on this disk, and up to which the others were told.
+    /// The position up to which everything is on this disk. The next field is the position announced to the others.
     durable: u64,
     told: u64,
-    /// Whether the others were told that the disk does not take writes.
+    /// Whether the others were notified that this disk rejects writes.
     told_failed: bool,
 }
 
 impl Disk {
-    /// Positions belong to a view.
+    /// Resets the state, since positions are valid only within one view.
     pub(super) fn view_changed(&mut self) {
         *self = Disk::default();
     }
 
-    /// The state at this position was taken over; it is durable when what the store holds now is.
-    /// `said_failed`: the others take this disk for failed, from this member's greeting.
+    /// Starts tracking at the position where this member became synchronised. Only later positions are announced. `said_failed`
+    /// is true if the others consider this disk failed, based on its hello.
     pub(super) fn synchronised(&mut self, position: u64, said_failed: bool) {
         self.told = position;
         self.durable = position;
@@ -41,13 +44,13 @@ impl Disk {
 }
 
 impl Node {
-    /// Writes down the promise never to follow a lower term.
+    /// Persists the promise never to follow a lower term.
     pub(super) fn promise(&mut self, term: u64, position: u64) {
         let ticket = self.store.append_promise(term, self.replica.cib());
         self.disk.waiting.push_back((ticket, position));
     }
 
-    /// Writes down a change that was applied.
+    /// Persists a change that was applied.
     pub(super) fn persist_change(&mut self, change: &Change, position: u64) {
         let record = ChangeRecord {
             lineage: change.lineage,
@@ -60,7 +63,7 @@ impl Node {
         self.disk.waiting.push_back((ticket, position));
     }
 
-    /// A storage effect ended.
+    /// Passes the result of a storage effect to the store, and logs a change of the disk's health.
     pub(super) fn storage_ended(&mut self, token: u64, result: Result<(), StorageError>) {
         let was_healthy = self.store.failure().is_none();
         self.store.completed(self.now, token, result);
@@ -73,7 +76,7 @@ impl Node {
         }
     }
 
-    /// Puts out what the store wants done, and tells the others what is done.
+    /// Emits the store's pending effects, and announces this disk's progress and health to the other members.
     pub(super) fn step_disk(&mut self) {
         self.store.handle_timeout(self.now, self.replica.cib());
         while let Some((token, effect)) = self.store.poll_effect() {
@@ -105,7 +108,7 @@ impl Node {
         }
     }
 
-    /// A member's disk does not take writes: it counts for no acknowledgement, and cannot coordinate.
+    /// Handles a member whose disk rejects writes. It counts for no commit, and hands over coordination if it has it.
     pub(super) fn member_disk_failed(&mut self, from: MemberId, reason: String) {
         let name = self.replica.uname(from.host);
         self.log(events::disk_failed(&name, &reason));
@@ -115,7 +118,7 @@ impl Node {
         }
     }
 
-    /// A member's disk takes writes again.
+    /// Handles a member whose disk accepts writes again.
     pub(super) fn member_disk_healthy(&mut self, from: MemberId) {
         let wanted = self.membership.wants_successor();
         self.membership.failed_disks.remove(&from.host);
@@ -124,9 +127,9 @@ impl Node {
         }
     }
 
-    /// Whether everything up to a position is on enough disks: on those of a majority of the configured hosts, or on
-    /// those of all that are here while every other host is known to run nothing. Fewer than half of the hosts also need
-    /// `proceed-without` for each of the others.
+    /// Whether everything up to a position is on enough disks: those of a majority of the configured hosts, or those of all
+    /// members while every other host is known to run nothing. Fewer than half of the hosts also need `proceed-without` for each
+    /// of the others.
     pub(super) fn is_committed(&self, position: u64, without_quorum: bool) -> bool {
         let Some(view) = &self.membership.view else { return false };
         let there = self.membership.persisted_at(position);
@@ -145,19 +148,20 @@ impl Node {
             return true;
         }
         if !self.met_majority {
-            // Alone since it started: others may have gone on without it before, and this state may be an old one.
+            // This daemon has met no majority since it started. The others may have gone on without it, so its state may be
+            // stale.
             return false;
         }
         let in_ring = view.hosts.iter().filter(|host| configured.contains_key(host)).count();
-        // With a quorum device half of the hosts have quorum, and every majority has one of them.
+        // With a quorum device, half of the hosts have quorum, and every majority includes one of them.
         let is_below_half = in_ring > disks && disks * 2 < configured.len();
         if configured.len() > 2 && (in_ring * 2 > configured.len() || is_below_half) {
-            // Quorum comes from hosts without a daemon: with others that are off now they could be a majority without
-            // any disk that has this.
+            // Quorum relies on hosts without a daemon. With hosts that are off, they could form a majority in which no disk has
+            // this change.
             return false;
         }
         if disks * 2 < configured.len() && self.hosts_that_may_return().next().is_some() {
-            // The others are a majority. A fenced host boots again, and must not find that the rest have come back, too.
+            // The absent hosts are a majority. Fenced hosts boot again, and could form a cluster without this change.
             return false;
         }
         let minimum = self.proof_minimum();
@@ -165,18 +169,18 @@ impl Node {
         let absent_are_down = configured.keys().filter(|host| !view.members.contains_key(host)).all(|host| {
             match self.replica.hosts.get(host).map(|record| &record.state) {
                 Some(HostState::Down { proof: None }) => true,
-                // Below the minimum, only the word of an operator brings a host here.
+                // Below the minimum, only an operator's confirmation counts.
                 Some(HostState::Down { proof: Some(proof) }) => {
                     *proof >= minimum || *proof == ProofLevel::Human
                 }
-                // A daemon that is gone from a host in the ring may come back at any time, with what it has.
+                // A host in the ring may get its daemon back at any time, with its own stored state.
                 _ => !fencing && !view.hosts.contains(host),
             }
         });
         self.quorate() && absent_are_down
     }
 
-    /// The hosts outside of the ring that no operator has given up with `proceed-without`.
+    /// Returns the hosts outside the ring that no operator has given up with `proceed-without`.
     pub(super) fn hosts_that_may_return(&self) -> impl Iterator<Item = (&HostId, &String)> {
         let configured = self.replica.configured.iter();
         configured.filter(|(host, _)| !self.membership.in_ring(**host) && !self.gone_for_good.contains(host))

@@ -1,10 +1,12 @@
-//! The election of a view's coordinator, from the last greeting to the first plan. It needs no votes: all members hear the same greetings in
-//! the same order, and rank them alike.
+//! The election of a view's coordinator, from the last hello to the first plan.
 //!
-//! 1. Everybody has greeted, or the others go on without (`greeting.rs`).
-//! 2. Who was with an absent host last says what it knows of it (`hear_who_was_there`).
-//! 3. The best state wins; its member coordinates (`elect`). Members at another state get a copy.
-//! 4. Where the coordinator's disk fails later, another member at the same state takes its place (`succeed`).
+//! Members may enter a view with different states, and a stale one would lose changes or records of running resources. So the
+//! best state wins. No votes are needed: all members get the same hellos in the same order, and rank them in the same way.
+//!
+//! - Every member has sent its hello, or the others go on without it (`greeting.rs`).
+//! - The member that last saw an absent host sends its record of that host (`hear_who_was_there`).
+//! - The member with the best state coordinates (`elect`). Members with another state get a copy.
+//! - If the coordinator's disk fails later, another synchronised member takes over (`succeed`).
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,8 +21,8 @@ use crate::events;
 use crate::membership::{Membership, Phase};
 
 impl Node {
-    /// All members are accounted for. Before the view begins, those that were with a silent or an absent host last say what they
-    /// know of it: the state that the view begins with may come from another part of the cluster.
+    /// Collects the newest record of each silent or absent host from the member that saw it last, then elects. Runs once all
+    /// members are accounted for. The winning state may come from another partition, and have older records.
     pub(super) fn hear_who_was_there(&mut self, in_order: InOrder) {
         let Some(base) = self.membership.state_donor() else { return };
         let mut must_report = self.membership.heard_later_than(base);
@@ -42,7 +44,7 @@ impl Node {
         }
     }
 
-    /// A member says what it knows of a host that it was with last.
+    /// Handles a member's record of a host that it saw last.
     pub(super) fn last_seen(&mut self, in_order: InOrder, from: MemberId, host: HostId, record: &str) {
         if self.membership.must_report.get(&host) != Some(&from) {
             return;
@@ -57,7 +59,7 @@ impl Node {
         self.hear_who_was_there(in_order);
     }
 
-    /// All have greeted: the same greetings in the same order lead all members to the same coordinator.
+    /// Elects the coordinator once all hellos are in. The same hellos in the same order give every member the same result.
     pub(super) fn elect(&mut self, in_order: InOrder) {
         let Some(base) = self.membership.state_donor() else { return };
         for (member, hello) in &self.membership.hellos {
@@ -107,8 +109,8 @@ impl Node {
         }
     }
 
-    /// The member whose state the view begins with coordinates, or another one at that state when its disk takes no
-    /// writes. An incomplete state is accepted only where every configured host is here and none has a better one.
+    /// Returns the member with the winning state, or another one with that state if its disk rejects writes. An incomplete state
+    /// is accepted only if every configured host is present and none has a better one.
     fn first_coordinator(&mut self, base: MemberId) -> Option<MemberId> {
         let present = self.membership.present();
         let all_here = self.replica.configured.keys().all(|host| present.contains(host));
@@ -127,18 +129,18 @@ impl Node {
         self.membership.hellos.get(&member).map(|hello| hello.uname.clone()).unwrap_or_default()
     }
 
-    /// The state that the view begins with takes in what was told.
+    /// Merges the collected records of silent and absent hosts into the winning state.
     pub(super) fn take_last_seen(&mut self, in_order: InOrder) {
         for (host, record) in std::mem::take(&mut self.membership.last_seen) {
             let silent = self.membership.silent.contains(&host);
-            // A release without the ledger takes the record, and all members must come to the same state.
+            // A release without the ledger always takes the record, and all members must reach the same state.
             if silent || !self.all_have_ledger() || !self.replica.is_boot_fenced(host, &record) {
                 self.replica.change(in_order).take_last_seen(host, record, silent);
             }
         }
     }
 
-    /// Another member takes over coordination within the view: all synchronised members are at the same state.
+    /// Passes coordination to another member within the view. All synchronised members have the same state.
     pub(super) fn succeed(&mut self, cause: &str) {
         self.membership.coordinator = self.membership.successor();
         self.membership.successions += 1;
@@ -154,10 +156,10 @@ impl Node {
     }
 }
 
-/// How members and their states rank.
+/// The ranking of members and their states.
 impl Membership {
-    /// The hosts that do not speak for themselves, of which somebody has heard later than `base`, and who. Where a member
-    /// does not know this question, nobody waits for an answer.
+    /// Returns the silent or absent hosts that another member saw later than `base` did, each with that member. Empty if a
+    /// member's release lacks this exchange.
     pub fn heard_later_than(&self, base: MemberId) -> BTreeMap<HostId, MemberId> {
         let all: Option<Vec<_>> =
             self.hellos.iter().map(|(&member, hello)| Some((member, hello.heard_in.as_ref()?))).collect();
@@ -165,8 +167,8 @@ impl Membership {
         let (Some(all), Some(known)) = (all, known) else { return BTreeMap::new() };
         let present = self.present();
         let mut later = BTreeMap::new();
-        // One that has joined in another part is in the ring, and `base` has never heard of it. A member that does not tell
-        // `still_off` waits for no word of such a host.
+        // A host that joined in another partition is in the ring, but unknown to `base`. A member whose hello lacks `still_off`
+        // does not wait for a record of such a host.
         let all_wait = self.hellos.values().all(|hello| hello.still_off.is_some());
         let in_ring = self.view.iter().flat_map(|view| &view.hosts);
         let unknown = in_ring.filter(|host| all_wait && !known.contains_key(host)).map(|host| (host, &0));
@@ -180,10 +182,11 @@ impl Membership {
         later
     }
 
-    /// Whose state the view begins with: a complete one before others; then the order of merges; then the member that
-    /// saw a quorate ring last (it knows best about absent hosts); then a healthy disk; then the last coordinator (so
-    /// that a joining host changes nothing); then the lowest number. The version comes before the disk: what was
-    /// acknowledged may be in the memory of a member whose disk has filled since.
+    /// Returns the member whose state the view begins with. The criteria are, in order: a complete state; the highest
+    /// `StateVersion`, in which the lineage ranks above the epoch; the latest quorate ring, since that member knows most about
+    /// absent hosts; a completed startup; a healthy disk; the last coordinator, so that a joining host changes nothing; the
+    /// lowest node ID. The version ranks above the disk because an acknowledged change may be in the memory of a member whose
+    /// disk has filled since.
     pub fn state_donor(&self) -> Option<MemberId> {
         let rank = |(member, hello): &(&MemberId, &Hello)| {
             let lowest_first = Reverse(member.host);
@@ -197,7 +200,7 @@ impl Membership {
     pub fn equal_to(&self, base: MemberId) -> BTreeSet<HostId> {
         let Some(best) = self.hellos.get(&base) else { return BTreeSet::new() };
         if !self.silent.is_empty() {
-            // What each of them knew of the silent members was in no greeting.
+            // The hellos do not show what each member knows of the silent ones, so their states may differ.
             return BTreeSet::from([base.host]);
         }
         let equal = |hello: &Hello| {
@@ -210,9 +213,8 @@ impl Membership {
         same.map(|(member, _)| member.host).collect()
     }
 
-    /// The next coordinator when the elected one's disk fails: the lowest of the synchronised members with a healthy
-    /// one. All of them are at the same state. Where no disk takes writes, one of them goes on without: resources are
-    /// managed, and the configuration stays as it is.
+    /// Returns the next coordinator after a disk failure: the synchronised member with the lowest ID and a healthy disk. If no
+    /// disk accepts writes, one of them still coordinates. Resources are then managed, and the configuration is read-only.
     pub fn successor(&self) -> Option<MemberId> {
         let view = self.view.as_ref()?;
         let ready = || view.member_ids().filter(|member| self.synchronised.contains(&member.host));
@@ -221,7 +223,7 @@ impl Membership {
         healthy.or_else(|| ready().next().filter(|_| diskless))
     }
 
-    /// Whether somebody else should coordinate as soon as there is a member whose disk takes writes.
+    /// Whether there is no coordinator with a healthy disk, so that a member whose disk recovers should take over.
     pub fn wants_successor(&self) -> bool {
         self.coordinator.is_none_or(|member| self.failed_disks.contains_key(&member.host))
     }

@@ -1,4 +1,8 @@
-//! A resource whose stop fails everywhere must not have one host after the other fenced.
+//! Limits the fencings that failed stops cause.
+//!
+//! A failed stop fences its host, and the resource then starts on another. If its stop fails everywhere, one host after the other
+//! would be fenced, with all their healthy resources. So the resource is blocked instead, after two such fencings in 24 hours or
+//! when its stop has failed on two hosts at once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -52,14 +56,16 @@ impl Node {
         guests
     }
 
-    /// The resources whose failed stop fences nobody: too many hosts were fenced for it, or it has failed on several at once.
+    /// Returns the resources whose failed stop causes no fencing: too many hosts were fenced for it, or it has failed on several
+    /// at once.
     pub(super) fn failing_everywhere(&self) -> BTreeSet<&str> {
         let failed = self.failed_stops();
         let on_places: BTreeSet<_> = failed.iter().map(|stop| (stop.resource, stop.place)).collect();
         let mut blocked =
             &self.fenced_too_often() | &repeated(on_places.into_iter().map(|(resource, _)| resource));
         blocked.extend(failed.iter().filter(|stop| stop.is_marked).map(|stop| stop.resource));
-        // A guest node that cannot be stopped keeps every other resource from starting. Only a fencing ends that.
+        // A guest node that cannot be stopped keeps every other resource from starting. Only a fencing ends that, so it is never
+        // blocked.
         let in_guest = |stop: &FailedStop<'_>| {
             let remote = self
                 .replica
@@ -74,11 +80,11 @@ impl Node {
         blocked
     }
 
-    /// The stops that have failed on members and connected nodes.
+    /// Returns the stops that have failed on members and on connected remote nodes.
     fn failed_stops(&self) -> Vec<FailedStop<'_>> {
         let mut found = Vec::new();
         for place in self.replica.places().filter(|place| *place.state == HostState::Member) {
-            // A host notes each failure in an attribute, and has far fewer of those than histories.
+            // A host records each failure in an attribute, and has far fewer attributes than histories to search.
             if place.id == place.host && !place.status.attributes.keys().any(|name| name.ends_with("#stop_0"))
             {
                 continue;
@@ -96,8 +102,8 @@ impl Node {
         found
     }
 
-    /// Marks the failed stops that are blocked. They stay so until they are cleaned up: otherwise a cleanup on the other hosts, or
-    /// the passing of a day, would fence their host.
+    /// Marks the blocked stops, so that they stay blocked until they are cleaned up. Otherwise a cleanup on the other hosts, or
+    /// the end of the 24 hours, would fence their host.
     pub(super) fn mark_blocked_stops(&mut self) {
         let mut failed = self.failed_stops();
         failed.retain(|stop| !stop.is_marked);
@@ -113,7 +119,7 @@ impl Node {
         }
     }
 
-    /// The status lines for the resources that are blocked for this reason.
+    /// Returns the status lines for resources that are blocked or kept off because of failed stops.
     pub(super) fn blocked_stop_warnings(&self) -> Vec<String> {
         let (blocked, failed) = (self.failing_everywhere(), self.failed_stops());
         let line = |id: &str| {

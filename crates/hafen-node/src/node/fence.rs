@@ -1,4 +1,9 @@
-//! Fencing: ordered to all, done by one, proven to all.
+//! Orders fencings, and applies their results.
+//!
+//! A lost host may still run its resources, so they must not start elsewhere until it is proven off. The coordinator multicasts
+//! the order, one member runs the fence agents, and all members record the result. A proof counts only if it is strong enough,
+//! and only for the run of the target's daemon that it ended. Otherwise a late result could release the resources of a host that
+//! has rejoined.
 
 use std::collections::BTreeMap;
 
@@ -17,37 +22,37 @@ use crate::events;
 use crate::fence_devices::{self, Choice, DeviceCheck, Situation};
 use crate::replica::{FenceEntry, HostState};
 
-/// How a fencing went so far, kept by the coordinator between attempts.
+/// The coordinator's record of failed fencing attempts, by target.
 pub(super) type Attempts = BTreeMap<HostId, Attempt>;
 
 /// The failed attempts to fence one host for one cause.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Attempt {
-    /// How many failed in a row.
+    /// Number of consecutive failures.
     pub(super) failed: u32,
-    /// Monotonic milliseconds before which no new one begins.
+    /// Earliest time of the next attempt, on the monotonic clock.
     pub(super) not_before_ms: u64,
 }
 
-/// A fencing that an operator asked for.
+/// A fencing that an operator has requested.
 #[derive(Debug, Clone)]
 pub(super) struct OperatorFencing {
     /// `reboot` or `off`.
     pub(super) action: String,
-    /// Who asked.
+    /// The user and the tool that requested it.
     pub(super) origin: String,
-    /// When, on this member's monotonic clock.
+    /// Time of the request, on this member's monotonic clock.
     pub(super) asked_at_ms: u64,
-    /// Whether it was ordered.
+    /// Whether the coordinator has sent the order.
     pub(super) said: bool,
 }
 
-/// What an operator asked for so long ago is not done any more, in milliseconds.
+/// Age at which an operator's fencing request expires, in milliseconds.
 const OPERATOR_FENCING_MAXIMUM_MS: u64 = 60_000;
 
 impl FenceEntry {
-    /// Whether it is proof enough that its target is off. An operator who was asked for his word, and gave it, is
-    /// believed whatever the minimum is; a device that waits for a human is not.
+    /// Whether this fencing proves that its target is off. An operator's confirmation (an entry without levels) counts whatever
+    /// the minimum is. A device that waits for a human must meet the minimum.
     pub(super) fn suffices(&self, minimum: ProofLevel) -> bool {
         let proof = self.result.outcome.as_ref().ok();
         proof.is_some_and(|&proof| proof >= minimum || self.start.levels.is_empty())
@@ -55,7 +60,7 @@ impl FenceEntry {
 }
 
 impl Node {
-    /// Why a host is to be fenced, for the record.
+    /// Describes why a host is to be fenced, for the log.
     pub(super) fn fencing_cause(&self, target: HostId) -> String {
         match self.replica.hosts.get(&target).map(|record| &record.state) {
             Some(HostState::Unclean { cause }) => cause.clone(),
@@ -77,8 +82,8 @@ impl Node {
         }
     }
 
-    /// Tells all members that a host is to be fenced, by whom, and which operator or which step of a plan wants it.
-    /// False: it cannot be done now.
+    /// Chooses a member and devices for a fencing, and multicasts the order. `origin` is the operator that requested it, and
+    /// `transition_key` the plan's action. Returns false if it cannot be ordered yet.
     pub(super) fn order_fencing(
         &mut self,
         target: HostId,
@@ -99,7 +104,7 @@ impl Node {
             uname != target.to_string() || !boot.is_empty() || self.replica.configured.contains_key(&target);
         let choice = match is_named {
             true => self.choose_fencing(&uname, action),
-            // It goes by its number so far, and a device may have an outlet of that number: another host's.
+            // Only the host's node ID is known, and a device may have an outlet with that number for another host.
             false => Err(format!("host {target} has not told its name")),
         };
         let choice = choice.and_then(|choice| {
@@ -121,7 +126,8 @@ impl Node {
         let me = self.me();
         let id = format!("{}-{}-{}", me.host, me.incarnation.0, self.planner.fence_number);
         let reason = self.fence_reason(target).filter(|_| origin.is_none() && choice.action != "on");
-        // The last attempt may have failed because the network was down. Now that it may be back, so may the target.
+        // The last attempt may have failed because the network was down. If the network is back, the target may be about to
+        // rejoin.
         let pause_ms =
             if reason == Some(FenceReason::Split) && attempt.failed > 0 { RING_RETURNS_MS } else { 0 };
         self.multicast(&Message::FenceStart(Box::new(FenceStart {
@@ -163,8 +169,8 @@ impl Node {
         is_planned && state == Some(&HostState::Down { proof: Some(ProofLevel::Human) })
     }
 
-    /// Whether a fencing that has not begun is needless, because its lost target is confirmed off, or is back with its state. The DLM
-    /// waits for the fencing of every host that it has lost.
+    /// Whether a fencing that has not begun is needless, because its lost target is confirmed off or has rejoined without a
+    /// reboot. A rejoin does not count with a DLM, which waits for the fencing of every host that it has lost.
     #[must_use]
     pub fn is_fencing_needless(&self, start: &FenceStart) -> bool {
         let record = self.replica.hosts.get(&start.target);
@@ -176,13 +182,13 @@ impl Node {
         was_lost && is_back && !has_dlm() || self.is_overtaken(start)
     }
 
-    /// Whether the last plan wanted a host fenced that no device would fence.
+    /// Whether the last plan needed a fencing that no device can perform.
     #[must_use]
     pub fn lacks_fence_device(&self) -> bool {
         !self.planner.unfenceable.is_empty()
     }
 
-    /// Has a host fenced that a plan wants fenced, for that step of it. An error says why that cannot be done now.
+    /// Orders the fencing for an action of a plan. Returns an error if it cannot be ordered yet.
     pub(super) fn fence_by_plan(
         &mut self,
         target: HostId,
@@ -206,7 +212,7 @@ impl Node {
         }
     }
 
-    /// Which devices would fence a host, and who would run them.
+    /// Chooses the devices that would fence a host, and the member that would run them.
     pub(super) fn choose_fencing(&self, uname: &str, action: &str) -> Result<Choice, String> {
         let cib = self.fencing_cib();
         let synchronised = self.membership.synchronised.iter();
@@ -235,14 +241,15 @@ impl Node {
         })
     }
 
-    /// The fence devices that this host can look at without harm.
+    /// Returns the harmless checks of fence devices for this host.
     pub fn fence_checks(&self) -> Vec<DeviceCheck> {
         let cib = self.fencing_cib();
         let facts = hafen_scheduler::fencing_facts(&cib, self.now.wall_ms / 1000);
         fence_devices::checks(&cib, &facts, &self.fence_targets(), &self.identity.uname)
     }
 
-    /// The parts of the configuration that [`Self::fence_checks`] comes from. Other changes are no reason to query the devices.
+    /// Returns the parts of the configuration that [`Self::fence_checks`] depends on. Other changes are no reason to query the
+    /// devices.
     pub fn fence_configuration(&self) -> Vec<String> {
         let cib = self.replica.cib();
         let devices = cib.primitives().filter(|one| one.is_fencing_device());
@@ -266,8 +273,9 @@ impl Node {
         hosts.chain(remotes).map(str::to_owned).collect()
     }
 
-    /// Whether a host may be fenced by that member. One that does it to itself stays off, with all that runs well on it: the agent
-    /// ends with the host, before it can switch it on again. Without quorum its end matters more.
+    /// Checks that the chosen member may fence the target. A host that fences itself with a device stays off, with all its
+    /// healthy resources, because the agent dies before it can restore power. That is allowed only if an operator asked for
+    /// `off`, or without quorum, when stopping the host matters more.
     fn may_end(&self, target: HostId, choice: &Choice, wanted_off: bool) -> Result<(), String> {
         let by_watchdog =
             choice.levels.iter().flatten().any(|device| device.agent == fence_devices::WATCHDOG_AGENT);
@@ -300,7 +308,7 @@ impl Node {
         }
     }
 
-    /// Nobody can do what an operator asked for: that is on record with the reason, for whoever waits for its end.
+    /// Records an operator's fencing that no member can perform as failed, so that the waiting client gets the reason.
     fn fail_fencing(&mut self, target: HostId, asked: &OperatorFencing, cause: String, why: String) -> bool {
         let Some((target_uname, target_incarnation, target_boot)) = self.replica.as_target(target) else {
             return true;
@@ -334,10 +342,10 @@ impl Node {
         true
     }
 
-    /// A fencing begins; the member that does it hands it to its shell, unless nobody can.
+    /// Records a delivered fencing order. The chosen member passes it to its shell, unless it has no levels.
     pub(super) fn fence_started(&mut self, in_order: InOrder, start: FenceStart) {
         self.planner.operator_fencings.remove(&start.target);
-        // A release without the ledger would record it, and all members must come to the same state.
+        // A release without the ledger would record the fencing, and all members must reach the same state.
         if self.is_overtaken(&start) && self.all_have_ledger() {
             self.release_after_fencing(&start, &Outcome::Done);
             return;
@@ -371,19 +379,19 @@ impl Node {
         self.outputs.push_back(Output::Fence(Box::new(start)));
     }
 
-    /// Whether this host was told to fence another one, and has lost quorum since: one that is cut off hears late what it was told, and
-    /// the others may have fenced its target already, which may be starting again.
+    /// Whether this host has lost quorum since it was ordered to fence another. A host that is cut off gets the order late. The
+    /// others may have fenced the target already, and it may be starting again.
     fn has_lost_the_right(&self, start: &FenceStart) -> bool {
         let ignores = self.replica.properties().ignores_quorum();
         if self.quorum.quorate() != Some(false) || ignores || start.origin.is_some() {
             return false;
         }
-        // A host that is cut off still counts those of its old ring as near, until the next ring has formed.
-        // So only an order that was given without quorum counts. One that is dropped without need is given again.
+        // A host that is cut off still sees its old ring until the next one has formed. So only an order that was given without
+        // quorum counts. An order that is dropped needlessly is given again.
         !start.without_quorum || !self.membership.in_ring(start.target)
     }
 
-    /// A fencing ended; a proof that is good enough frees what its target ran.
+    /// Applies the result of a fencing. A sufficient proof releases the resources that the target ran.
     pub(super) fn fence_result_delivered(&mut self, in_order: InOrder, result: &FenceResult, position: u64) {
         self.local.fence_result_delivered(&result.id);
         let Some(start) = self.replica.fencings.get(&result.id).cloned() else { return };
@@ -420,8 +428,8 @@ impl Node {
         };
         let as_planned = self.release_after_fencing(&start, &outcome);
         self.requests.unsettled_quietly(position);
-        // What was leaving the host is looked for at its target before it starts anywhere.
-        // And what else the plan has for a remote node belongs to a session that is over.
+        // Plan again if a VM was migrating off the host: its target must be probed before it starts anywhere. For a remote node,
+        // the rest of the plan belongs to a session that has ended.
         if !as_planned || (was_migrating || is_remote || !self.guests_kept_off().is_empty()) && down.is_some()
         {
             self.request_replan(position, Cause::of_event(format!("fencing of {target} ended"), event));
@@ -431,13 +439,13 @@ impl Node {
         }
     }
 
-    /// The run of the target's daemon that ends with its power: the one that was meant, or one that began meanwhile in the
-    /// same boot. A person who says that a host is off while it is here means the earlier one.
+    /// Returns the run (incarnation) of the target's daemon that the fencing ended: the one in the order, or a later one in the
+    /// same boot. A human's confirmation applies only to the run in the order.
     fn run_that_is_over(&self, start: &FenceStart, result: &FenceResult) -> Option<Incarnation> {
         let by_device = result.outcome.as_ref().is_ok_and(|proof| *proof > ProofLevel::Human);
         let boot = Some(&start.target_boot).filter(|boot| by_device && !boot.is_empty());
         let record = self.replica.hosts.get(&start.target);
-        // The state may come from a member that has met no run of the target at all. Then no later one is known either.
+        // The state may come from a member that has never seen the target's daemon. Then no later run is known either.
         if by_device && record.is_some_and(|record| record.incarnation.is_none()) {
             return None;
         }
@@ -447,7 +455,8 @@ impl Node {
         in_its_boot.or(start.target_incarnation)
     }
 
-    /// A fencing has ended: the starts that waited for it may begin at the next `step_driver`. Whether that was as planned.
+    /// Completes the plan's actions for a fencing that has ended. After a success, the starts that waited for it may begin at the
+    /// next `step_driver`. Returns whether an action of a plan ended as planned.
     pub(super) fn release_after_fencing(&mut self, start: &FenceStart, outcome: &Outcome) -> bool {
         let joined = self.planner.joined_fencings.remove(&start.target);
         let keys = start.transition_key.iter().chain(&joined);
@@ -455,8 +464,8 @@ impl Node {
         planned.contains(&true)
     }
 
-    /// `answered`: the agent succeeded; `enough`: what it proves is enough. To repeat a fencing whose proof is too weak
-    /// helps nobody, so that waits long.
+    /// Updates the retry state after an attempt. `answered` means that the agent succeeded, and `enough` that its proof suffices.
+    /// A retry cannot improve a weak proof, so that case gets the long pause.
     fn note_attempt(&mut self, target: HostId, answered: bool, enough: bool) {
         if answered && enough {
             self.planner.attempts.remove(&target);
@@ -474,5 +483,5 @@ impl Node {
 /// The pause after a failed fencing, in milliseconds.
 const FENCE_PAUSE_MS: u64 = 1_000;
 
-/// The pause after `stonith-max-attempts` failures in a row.
+/// The pause after `stonith-max-attempts` consecutive failures or a weak proof, in milliseconds.
 const FENCE_PAUSE_LONG_MS: u64 = 15_000;

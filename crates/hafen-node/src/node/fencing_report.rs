@@ -1,4 +1,4 @@
-//! Fencings as the status tells them: a line for each host, and none for a failure that is over.
+//! The fencing part of the status: one line for each host, leaving out failures that are resolved.
 
 use std::collections::BTreeSet;
 
@@ -11,11 +11,11 @@ use super::advice::AdviceList;
 use super::report::because;
 use crate::replica::{FenceEntry, HostRecord, HostState};
 
-/// Hosts whose last fencing a report tells.
+/// Limit of the hosts whose last fencing the status shows.
 const HOSTS_SHOWN: usize = 5;
 
 impl Node {
-    /// Hosts that have to be fenced and cannot be.
+    /// Returns the hosts that must be fenced but cannot be.
     pub(super) fn unfenced_hosts(&self, advice_list: &mut AdviceList) -> Vec<ProtectionGap> {
         let lost = self.replica.hosts.iter();
         let lost = lost.filter(|(_, record)| matches!(record.state, HostState::Unclean { .. }));
@@ -50,7 +50,7 @@ impl Node {
                 let by_plan = self.failed_attempts(host).first()?.start.transition_key.is_some();
                 by_plan.then(|| self.attempts_in_words(host))?
             })?;
-            // What failed on it may have been cleaned up since.
+            // The failure may have been cleaned up since.
             let failure = self.failure_that_fences(host)?;
             let (host, resource) = (self.replica.uname(host), &failure.resource);
             Some(ProtectionGap {
@@ -69,16 +69,16 @@ impl Node {
         gaps
     }
 
-    /// The operation whose failure has a host fenced that is here: a stop, if one failed, or else what failed last.
+    /// Returns the failed operation for which a present host is fenced: a failed stop if there is one, else the latest failure.
     pub(super) fn failure_that_fences(&self, host: HostId) -> Option<FailedOperation> {
         let name = self.replica.uname(host);
         let its = self.failed_operations().into_iter().filter(|failure| failure.host == name);
         its.max_by_key(|failure| (failure.task == "stop", failure.at))
     }
 
-    /// The attempts to fence a host that have failed since one succeeded, the last one first.
+    /// Returns the failed attempts to fence a host since the last success, newest first.
     fn failed_attempts(&self, host: HostId) -> Vec<&FenceEntry> {
-        // What failed before the host was back says nothing of now.
+        // Attempts from before the host rejoined do not count.
         let run = self.replica.hosts.get(&host).and_then(|record| record.incarnation);
         let session = self.replica.remote_name(host).map(|name| self.replica.last_session(name));
         let is_its = |FenceEntry { start, .. }: &&FenceEntry| {
@@ -90,7 +90,7 @@ impl Node {
         its.take_while(|entry| !entry.suffices(self.proof_minimum())).collect()
     }
 
-    /// Why a lost host is not fenced yet.
+    /// Returns the reason why a lost host is not fenced yet.
     pub(super) fn fencing_trouble(&self, host: HostId) -> Option<String> {
         self.attempts_in_words(host).or_else(|| self.unfenceable(&self.replica.uname(host)))
     }
@@ -106,13 +106,14 @@ impl Node {
         Some(format!("fencing it failed {times} ({why})"))
     }
 
-    /// Why nobody can fence a host that has to be.
+    /// Returns the reason why no member can fence a host that must be fenced.
     fn unfenceable(&self, uname: &str) -> Option<String> {
         let has_to_be = self.fencing_enabled() && self.quorate() && self.replica.fencings.is_empty();
         has_to_be.then(|| self.choose_fencing(uname, "off").err())?
     }
 
-    /// Fencings under way, then the last one of each host. A host that is back, or was removed, makes its failures the past.
+    /// Returns the status lines for running fencings, then for each host's last one. Failures are left out once the host is back
+    /// or removed.
     pub(super) fn fencing_lines(&self) -> Vec<String> {
         let under_way = self.replica.fencings.values().map(|start| {
             let (action, target, by) =
@@ -146,7 +147,7 @@ impl Node {
         Some(format!("{action} of {target} failed {when}: {error} ({cause})"))
     }
 
-    /// Devices that failed when they were needed last, also where nobody waits for that fencing any more.
+    /// Returns a line for each device whose last fencing failed, even if nothing waits for that fencing any more.
     pub(super) fn failed_devices(&self) -> Vec<String> {
         let ended = self.replica.fence_history.iter();
         let ended = ended.map(|entry| (entry.start.target_uname.as_str(), entry.result.tried.as_slice()));
@@ -155,7 +156,7 @@ impl Node {
         failed.map(|one| format!("{}. {}", one.what, one.mend)).collect()
     }
 
-    /// Whether a host is configured, and its daemon is not here.
+    /// Whether a configured host has no daemon in the cluster, or a remote node's state is unknown.
     fn is_away(&self, host: HostId) -> bool {
         let record = self.replica.hosts.get(&host);
         record.is_some_and(|record| !matches!(record.state, HostState::Member | HostState::Joining))
@@ -163,13 +164,13 @@ impl Node {
     }
 }
 
-/// A failure as the reason of a fencing.
+/// Describes a failed operation as the reason for a fencing.
 pub(super) fn words_of(failure: &FailedOperation) -> String {
     let FailedOperation { task, resource, reason, .. } = failure;
     format!("{task} of {resource} failed on it{}", because(reason))
 }
 
-/// A time for people: milliseconds since the Unix epoch.
+/// Formats milliseconds since the Unix epoch as a UTC date and time.
 fn utc(wall_ms: u64) -> String {
     let Fields { year, month, monthday, hour, minute, second, .. } =
         Fields::of(i64::try_from(wall_ms / 1000).unwrap_or(i64::MAX));

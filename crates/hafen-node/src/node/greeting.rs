@@ -1,4 +1,8 @@
-//! Members that do not greet: the others go on without them, in the total order, so that all of them begin alike.
+//! Handles members whose hello is late or uses another protocol version.
+//!
+//! A view begins only when every member has sent its hello, so one hung daemon would block the whole cluster. After a timeout,
+//! the others go on without it. That decision is an ordered message, so that all members begin the view with the same set. The
+//! daemon that was left out exits, and joins again after its restart.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,32 +17,33 @@ use crate::events::{self, Loss};
 use crate::membership::Phase;
 use crate::testing::Mistake;
 
-/// How long the members of a view wait for each other's greetings, in milliseconds.
+/// Timeout for the hellos of a view's members, in milliseconds.
 pub(super) const GREETINGS_WAIT_MS: u64 = 8_000;
-/// How much longer each member waits than the one with the next lower number before it says so itself.
+/// Stagger of the members' timeouts, in milliseconds. Each waits this much longer than the member with the next lower node ID
+/// before it sends `GoWithout`.
 const GREETINGS_TURN_MS: u64 = 1_000;
-/// How long a view waits at least, in milliseconds, also for a member that earlier views have waited for in vain.
+/// Minimum wait in each view, in milliseconds, even for a member that was silent in earlier views.
 const GREETINGS_WAIT_MINIMUM_MS: u64 = 1_500;
 
-/// How long this member has waited for the others of its view.
+/// This member's timer for the other members' hellos.
 #[derive(Debug, Default)]
 pub(super) struct GreetingWait {
     since: Option<u64>,
     said: bool,
-    /// Since when members have not greeted, where earlier views ended before they did: a ring that forms again and again must not
-    /// make one that hangs hold up the others for ever.
+    /// Since when each member has been silent, carried over from earlier views. Otherwise a ring that keeps re-forming would
+    /// restart the timeout, and a hung member would block the others for ever.
     silent_since: BTreeMap<MemberId, u64>,
 }
 
 impl GreetingWait {
-    /// Something else is waited for now.
+    /// Restarts the timer for a new round of messages.
     pub(super) fn begin(&mut self, now_ms: u64) {
         (self.since, self.said) = (Some(now_ms), false);
     }
 }
 
 impl Node {
-    /// A greeting was delivered, or will not be: once all are accounted for, the view begins.
+    /// Begins the view if all members are accounted for. Called when a hello is delivered or turns out to be unreadable.
     pub(super) fn greetings_changed(&mut self, in_order: InOrder) {
         let foreign = |host| self.membership.foreign.contains_key(host);
         let missing = self.membership.missing();
@@ -51,8 +56,8 @@ impl Node {
         self.meet_other_versions(in_order);
     }
 
-    /// Everyone has greeted, some of them in a version that this daemon cannot read. The larger part goes on, of two
-    /// equal ones that with the lowest host; the others leave.
+    /// Resolves a view in which some hellos use a protocol version that this daemon cannot read. The largest group with one
+    /// version goes on, and the others leave. A tie goes to the group with the lowest node ID.
     fn meet_other_versions(&mut self, in_order: InOrder) {
         let mut parts: BTreeMap<u32, BTreeSet<HostId>> = BTreeMap::new();
         for member in self.membership.hellos.keys() {
@@ -78,7 +83,7 @@ impl Node {
         }
     }
 
-    /// A member greets in another version of the messages.
+    /// Handles a hello in another protocol version.
     pub(super) fn foreign_greeting(&mut self, in_order: InOrder, from: MemberId, version: u32) {
         let name = self.replica.uname(from.host);
         self.log(events::other_protocol(&name, version, PROTOCOL_VERSION));
@@ -90,12 +95,12 @@ impl Node {
         }
     }
 
-    /// Whether a version can be spoken to.
+    /// Whether this daemon supports a protocol version.
     pub(super) fn speaks(version: u32) -> bool {
         version >= PROTOCOL_VERSION_MINIMUM
     }
 
-    /// When this member's patience with the others ends, it says so; the lowest member first.
+    /// Multicasts `GoWithout` when the timeout for the hellos has expired. The member with the lowest ID does so first.
     pub(super) fn step_waiting_for_greetings(&mut self) {
         if self.membership.phase != Phase::Greeting {
             self.greeting_wait = GreetingWait::default();
@@ -111,7 +116,7 @@ impl Node {
         }
     }
 
-    /// The end of this member's patience, if it has greeted itself.
+    /// Returns this member's deadline for the hellos, or `None` until its own hello is delivered.
     fn greeting_wait_ends(&self, since: u64) -> Option<u64> {
         if self.makes(Mistake::WaitForTheHanging) {
             return None;
@@ -125,7 +130,7 @@ impl Node {
         Some((last + GREETINGS_WAIT_MS).max(since + GREETINGS_WAIT_MINIMUM_MS) + turns_ms)
     }
 
-    /// When the node must be woken.
+    /// Returns when the node must wake up for that deadline.
     pub(super) fn greeting_wait_timeout(&self) -> Option<u64> {
         if self.membership.phase != Phase::Greeting || self.greeting_wait.said {
             return None;
@@ -133,7 +138,7 @@ impl Node {
         self.greeting_wait_ends(self.greeting_wait.since?)
     }
 
-    /// A new view: patience begins anew, but for those that did not greet in the one that ends.
+    /// Restarts the timeout for a new view, except for members that sent no hello in the last one.
     pub(super) fn restart_greeting_wait(&mut self) {
         let now_ms = self.now.monotonic_ms;
         let began_ms = self.greeting_wait.since.unwrap_or(now_ms);
@@ -153,7 +158,7 @@ impl Node {
         self.greeting_wait = GreetingWait { since: Some(now_ms), said: false, silent_since };
     }
 
-    /// A member goes on without those that have not greeted up to this place of the order.
+    /// Applies a delivered `GoWithout`: the view begins without the members that are still missing at this point in the order.
     pub(super) fn go_without(&mut self, in_order: InOrder, from: MemberId, members: &BTreeSet<MemberId>) {
         let missing = self.membership.missing();
         if missing.is_empty() || !missing.is_subset(members) || !self.membership.hellos.contains_key(&from) {
@@ -173,7 +178,7 @@ impl Node {
         self.hear_who_was_there(in_order);
     }
 
-    /// The cluster goes on without these daemons.
+    /// Records that the cluster goes on without these daemons, and fails their operations and fencings.
     pub(super) fn fall_silent(&mut self, in_order: InOrder, silent: &BTreeSet<HostId>) {
         for host in silent {
             let name = self.replica.uname(*host);
@@ -197,14 +202,14 @@ impl Node {
         }
     }
 
-    /// A member without which the others went on says something. To itself that means that it must begin anew.
+    /// Handles a message from a member that the others went on without. If that is this daemon, it exits.
     pub(super) fn silent_speaks(&mut self, from: MemberId) {
         if from == self.me() {
             self.leave_for("the other members went on without this daemon".to_string());
         }
     }
 
-    /// Leaves the group and ends; the next run of the daemon begins anew.
+    /// Leaves the group and exits. The daemon's next run joins from scratch.
     pub(super) fn leave_for(&mut self, reason: String) {
         self.log(events::leaving(&reason));
         self.outputs.push_back(Output::Bus(Transmission::Leave));

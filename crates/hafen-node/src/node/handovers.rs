@@ -1,4 +1,8 @@
-//! Settling broken migrations, and keeping plans from trying them again too soon.
+//! Recovers broken live migrations, and keeps plans from retrying them too soon.
+//!
+//! After a failed migration, either host may have a copy of the VM, and Pacemaker's rules would restart it. Instead, the
+//! coordinator orders recovery steps outside of plans, until only one copy is left. A paused copy is resumed only after the other
+//! host has answered or is proven off, and only with quorum (or `no-quorum-policy=ignore`). Otherwise the VM could run twice.
 
 use std::collections::BTreeMap;
 
@@ -17,16 +21,16 @@ use crate::events;
 use crate::replica::{HostState, Progress};
 use crate::testing::Mistake;
 
-/// The pause before a step that gave no answer is ordered again, in milliseconds.
+/// The pause before a recovery step without a usable result is ordered again, in milliseconds.
 const STEP_PAUSE_MS: u64 = 10_000;
 /// The pause before a failed migration to the same host is tried again, in milliseconds. It doubles with each failure.
 const RETRY_PAUSE_MS: u64 = 60_000;
-/// The longest such pause.
+/// Upper limit of `RETRY_PAUSE_MS` after doubling.
 const RETRY_PAUSE_MAXIMUM_MS: u64 = 300_000;
-/// Steps are numbered from here on, apart from the actions of plans.
+/// The first action number for orders outside of plans, so that their keys differ from those of plans.
 const FIRST_STEP_NUMBER: u64 = 1_000_000_000;
 
-/// When steps that gave no answer are ordered again, by source and resource, on the monotonic clock.
+/// The retry times of recovery steps without a usable result, by source and resource, on the monotonic clock.
 pub(super) type Pauses = BTreeMap<(HostId, String), u64>;
 
 fn retry_pause_ms(broken: &BrokenMigration) -> u64 {
@@ -37,7 +41,7 @@ fn target_name(broken: &BrokenMigration) -> &str {
     broken.failure.order.meta.get("migrate_target").map_or("", String::as_str)
 }
 
-/// Where a plan migrates a resource to.
+/// Returns the host to which a plan migrates a resource.
 pub(super) fn planned_target<'p>(plan: &'p Plan, wanted: &str) -> Option<&'p str> {
     let leaves = plan.actions.iter().find(|action| {
         matches!(&action.kind, ActionKind::Resource { resource, task, .. } if task == "migrate_to" && resource.id == wanted)
@@ -46,7 +50,7 @@ pub(super) fn planned_target<'p>(plan: &'p Plan, wanted: &str) -> Option<&'p str
 }
 
 impl Node {
-    /// Takes a result that belongs to a broken migration. False: it is for the history.
+    /// Applies a result that belongs to a broken migration. Returns false for any other result, which goes into the history.
     pub(super) fn handover_result_delivered(
         &mut self,
         in_order: InOrder,
@@ -77,7 +81,7 @@ impl Node {
         true
     }
 
-    /// Whether a host is a member, and does nothing with a resource.
+    /// Whether a host is a member, and has no one-time operation pending for a resource.
     fn is_ready_for(&self, host: HostId, resource: &str) -> bool {
         self.replica.hosts.get(&host).is_some_and(|record| {
             let mut pending = record
@@ -90,7 +94,8 @@ impl Node {
         })
     }
 
-    /// The step that can be ordered now, and its host. A host that does not answer is waited for until it is proven off.
+    /// Returns the recovery step that can be ordered, and its host. Recovery waits for an unresponsive host until it is proven
+    /// off.
     fn step_due(&self, source: HostId, broken: &BrokenMigration) -> Option<(Step, HostId)> {
         let order = &broken.failure.order;
         let state = |host: HostId| self.replica.hosts.get(&host).map(|record| &record.state);
@@ -103,15 +108,15 @@ impl Node {
             (step, Some(_)) => (step, source),
         };
         let is_ready = |host| self.is_ready_for(host, &order.resource);
-        // The source's copy is not given up for a target that has been lost since it answered, unless it is outdated.
+        // Keep the source's copy if the target has been lost since it answered, unless the VM has already run on the target.
         let needs_target = step == Step::Release && !broken.ran_on_target;
         (is_ready(source) && is_ready(host) && (!needs_target || target.is_some_and(is_ready)))
             .then_some((step, host))
     }
 
-    /// Orders the next step of each broken migration. They do not wait for plans: a guest may be paused meanwhile.
+    /// Orders the next step of each broken migration. The steps do not wait for plans, because the VM may be paused meanwhile.
     pub(super) fn step_handovers(&mut self) {
-        // Without quorum the stops come first.
+        // Without quorum, the stops come first.
         if self.membership.unheard_orders > 0 || !self.may_hand_over() {
             return;
         }
@@ -131,7 +136,7 @@ impl Node {
             }
             self.order_step(host, step.action(), order);
         }
-        // The next plan may come late, and may want the guest elsewhere: it would then restart it.
+        // Finish completed transfers here. The next plan may come late, or want the VM elsewhere, and would then restart it.
         let current = self.planner.driver.as_ref().filter(|driver| driver.aborted().is_none());
         if current.is_some() && self.planner.planned_around.is_empty() && self.planner.cause.is_none() {
             return;
@@ -147,7 +152,8 @@ impl Node {
         }
     }
 
-    /// Ends a migration that arrived outside of any plan with the stop on its source. Without that, a plan moves the guest by a restart.
+    /// Finishes a migration that arrived outside of any plan, with the stop on its source. Otherwise a plan would move the VM by
+    /// a restart.
     pub(super) fn end_unplanned_migration(&mut self, result: &OperationResult) {
         let order = &result.order;
         let has_arrived = order.task == "migrate_from" && (result.rc, result.op_status) == (0, 0);
@@ -188,22 +194,22 @@ impl Node {
         self.multicast(&Message::Execute(Box::new(order)));
     }
 
-    /// Whether a paused copy may be resumed: without quorum the guest may run in another part.
+    /// Whether a paused copy may be resumed. Without quorum, the VM may be running in another partition.
     pub(super) fn may_hand_over(&self) -> bool {
         self.quorate() || self.replica.properties().ignores_quorum()
     }
 
-    /// How long a failed migration is not tried again, in milliseconds.
+    /// Returns the time until a failed migration may be retried, in milliseconds.
     fn retry_in_ms(&self, broken: &BrokenMigration) -> u64 {
         let age_ms = self.migration_failure_age_ms(broken);
-        // A drain tries once before it shuts the guest down.
+        // A drain tries once before it shuts the VM down.
         if self.drain_age_ms(broken.failure.order.host).is_some_and(|drain_ms| drain_ms <= age_ms) {
             return 0;
         }
         retry_pause_ms(broken).saturating_sub(age_ms)
     }
 
-    /// The migrations that are not tried again yet.
+    /// Returns a correction for each failed migration that waits for its retry.
     pub(super) fn paused_migrations(&self) -> impl Iterator<Item = Correction> {
         let paused = self.replica.broken_migrations().filter(|(_, broken)| self.retry_in_ms(broken) > 0);
         paused.map(|(_, broken)| {
@@ -213,8 +219,8 @@ impl Node {
         })
     }
 
-    /// Plans. Where the plan would repeat a migration that has just failed, the input is changed and planned again: the resource stays,
-    /// or is stopped and started where that is allowed. Any other reason to stop it counts as always.
+    /// Runs the scheduler. If the plan would repeat a migration that has just failed, changes the input and runs it again. The
+    /// resource then stays, or is moved by a restart where that is allowed. Any other reason to stop it still applies.
     pub(super) fn plan_around_failed_migrations(&self, cib: &mut Cib, now: u64) -> Plan {
         let mut plan = schedule(cib, now);
         let mut waiting: Vec<_> = self.replica.broken_migrations().collect();

@@ -1,7 +1,8 @@
-//! Takes out of a plan what has to wait: for an operation of an earlier plan, or for a host that cannot be fenced.
+//! Removes from a plan the actions that must wait for an operation of an earlier plan, or for a host that cannot be fenced.
 //!
-//! A busy resource holds up its own unit and what is tied to it. Everything else goes ahead. No healthy resource is stopped for a
-//! move or a restart whose start has to wait.
+//! Plans overlap, so that one slow operation does not delay all recovery, but a new plan may be wrong about a resource that is
+//! still busy. So a busy resource holds up its own unit and the units tied to it, and everything else goes ahead. No healthy
+//! resource is stopped for a move or a restart whose start has to wait.
 
 use std::collections::BTreeSet;
 
@@ -102,7 +103,7 @@ impl Node {
     ) -> bool {
         let uses = |name: &str| busy.iter().any(|one| one.operation.nodes.iter().any(|node| node == name));
         match (&action.kind, subject(action)) {
-            // A host that still answers first finishes what it does, and may look better then.
+            // A host that still responds first finishes its operations, which may make the fencing unnecessary.
             (ActionKind::Fence { target, .. }, _) => match self.replica.host_by_name(&target.uname) {
                 Some(host) if self.is_member(host) => {
                     // The resource that failed may be about to fail on other hosts, too.
@@ -150,13 +151,13 @@ impl Node {
         if busy.unit == unit {
             return true;
         }
-        // One instance of a clone concerns only its own node, unless a role changes.
+        // One instance of a clone affects only its own node, unless a role changes.
         let concerns = |unit: &str, task: &str| {
             !dependencies.has_instances(unit)
                 || matches!(task, "promote" | "demote")
                 || nodes_of(action).any(|name| operation.nodes.iter().any(|node| node == name))
         };
-        // The plan may be wrong about a busy resource, and a stop cannot be taken back.
+        // The plan may be wrong about a busy resource, and a stop cannot be undone.
         let interrupts = || takes_down(task) && self.is_healthy(action);
         let is_dependent = busy.dependents.contains(unit)
             && (brings_up(task) && concerns(busy.unit, &operation.task) || interrupts());
@@ -212,7 +213,7 @@ impl Node {
         }
     }
 
-    /// The `free` actions that interrupt a healthy resource whose return is `late`, and that no other free action needs.
+    /// Returns the `free` actions that interrupt a healthy resource whose restart is `late`, and that no other free action needs.
     fn needless(&self, graph: &Graph<'_>, late: &[&Action], free: &[&Action]) -> Vec<u32> {
         let returns: BTreeSet<(&str, &str)> = (late.iter())
             .filter_map(|action| {

@@ -1,4 +1,9 @@
-//! The configured hosts: the bus says which there are, the coordinator brings the replicated ones after, one at a time.
+//! Keeps the replicated host list in step with Corosync's node list.
+//!
+//! Majorities are counted over the replicated list. The coordinator changes it by one host at a time, and commits each change
+//! before the next, so old and new majorities overlap. A host is removed only when it is down, or its resources could start a
+//! second time. With fencing off, it is enough that the host is outside the ring. The same holds for an unseen host with
+//! `startup-fencing` off.
 
 use std::collections::BTreeMap;
 
@@ -17,19 +22,19 @@ use crate::events::{self, Loss};
 use crate::membership::Phase;
 use crate::replica::{HostRecord, HostState};
 
-/// How far the change of the configured hosts is that the coordinator makes now.
+/// The progress of the coordinator's current change of the host list.
 #[derive(Debug, Default)]
 pub(super) struct Hosts {
-    /// It was sent, and has not been delivered yet.
+    /// Whether the change was sent, and has not been delivered yet.
     is_sent: bool,
-    /// The place in the view of the last one that was applied.
+    /// Position in the view of the last change that was applied.
     applied_at: Option<u64>,
     /// Whether an unknown host was announced, and that has not been delivered yet.
     announces: bool,
 }
 
 impl Node {
-    /// The engine of the bus says which hosts are configured.
+    /// Handles the node list that the bus reports.
     pub(super) fn hosts_configured(&mut self, hosts: BTreeMap<HostId, String>) {
         if self.nodelist.as_ref() == Some(&hosts) {
             return;
@@ -52,7 +57,8 @@ impl Node {
         self.unknown_host().filter(|_| self.all_have_ledger())
     }
 
-    /// Why a start or promote is not sent: it may be running on an unknown host that is not in the ledger.
+    /// Returns the reason not to send a start or promote: the resource may be running on an unknown host, which is not in the
+    /// ledger.
     pub(super) fn unknown_host_forbids(&self, order: &Execute) -> Option<String> {
         let (_, uname) = self.unknown_host()?;
         let is_limited = self.replica.rule_for(order).limit.is_some();
@@ -70,7 +76,7 @@ impl Node {
         true
     }
 
-    /// From now on that host counts like any other that was not seen since the cluster started.
+    /// Records an announced host. It then counts like any other that was not seen since the cluster started.
     pub(super) fn unknown_host_delivered(
         &mut self,
         in_order: InOrder,
@@ -86,13 +92,13 @@ impl Node {
         self.request_replan(position, Cause::of_event(format!("{uname} may have joined"), event));
     }
 
-    /// What the configured hosts are to become: the engine's list, or the settings' where the engine has none.
+    /// Returns the target of the host list: the bus's node list, or the settings' list if the bus has none.
     fn hosts_wanted(&self) -> &BTreeMap<HostId, String> {
         self.nodelist.as_ref().unwrap_or(&self.settings.hosts)
     }
 
-    /// The coordinator makes the next change of the configured hosts when the one before is acknowledged. When there is
-    /// none, it notes whether the hosts' watchdogs are counted on, as Pacemaker does.
+    /// On the coordinator, makes the next change of the host list once the previous one is committed. It also updates the
+    /// `watchdog-disarmed` attributes, and `have-watchdog` as Pacemaker does.
     pub(super) fn step_hosts(&mut self) {
         if !self.quorate() || !self.membership.term_open || self.own_change_is_open() {
             return;
@@ -134,7 +140,7 @@ impl Node {
         self.planner.hosts.is_sent = self.multicast(&Message::Change(Box::new(message)));
     }
 
-    /// Whether such a change is not on enough disks yet.
+    /// Whether the coordinator's last change from `step_hosts` is not on enough disks yet.
     pub(super) fn own_change_is_open(&self) -> bool {
         let Hosts { is_sent, applied_at, .. } = self.planner.hosts;
         is_sent || applied_at.is_some_and(|position| !self.is_committed(position, false))
@@ -146,7 +152,7 @@ impl Node {
             return None;
         }
         let configured = &self.replica.configured;
-        // A host that joins counts as running nothing.
+        // A host that joins counts as running nothing, so an unknown host must not join this way.
         let is_unknown = |host: HostId| self.unknown_hosts().any(|(unknown, _)| unknown == host);
         let joins =
             wanted.iter().find(|(host, uname)| configured.get(host) != Some(uname) && !is_unknown(**host));
@@ -159,7 +165,8 @@ impl Node {
         removed.map(|&host| HostChange::Remove { host })
     }
 
-    /// A host is removed when it is known to run nothing: with its record goes what would have it fenced.
+    /// Whether a host may be removed: it must count as running nothing. Its record is deleted too, and nothing would fence it
+    /// after that.
     fn may_be_removed(&self, host: HostId) -> bool {
         let in_ring = self.membership.in_ring(host);
         let down = match self.replica.hosts.get(&host).map(|record| &record.state) {
@@ -170,7 +177,7 @@ impl Node {
         !in_ring && down
     }
 
-    /// A change that no client asked for came back in the total order.
+    /// Handles the delivery of a change that no client requested.
     pub(super) fn host_list_change_delivered(&mut self, position: u64, applied: bool) {
         self.planner.hosts.is_sent = false;
         if applied {
@@ -178,12 +185,11 @@ impl Node {
         }
     }
 
-    /// The configured hosts have changed.
     pub(super) fn hosts_changed(&mut self, change: &HostChange) {
         self.log(events::hosts_changed(change));
     }
 
-    /// What keeps the configured hosts from being those that the bus lists, for the status.
+    /// Returns the status lines that explain why the host list differs from Corosync's node list.
     pub(super) fn host_warnings(&self, advice_list: &mut AdviceList) -> Vec<String> {
         let wanted = self.hosts_wanted();
         let kept = self.replica.configured.iter().filter(|(host, _)| !wanted.contains_key(host));

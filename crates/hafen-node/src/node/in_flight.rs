@@ -1,7 +1,8 @@
-//! The operations of earlier plans that have not ended. A new plan is made around them.
+//! The operations of earlier plans that have not ended. A new plan must work around them, or it would act on a resource that is
+//! still busy.
 //!
-//! They come from the replicated state, so a new coordinator knows them too. An earlier plan of this coordinator may still finish a
-//! migration or send notifications, and those steps count as well.
+//! They come from the replicated state, so a new coordinator knows them too. An earlier plan of this coordinator may still finish
+//! a migration or send notifications, and those steps count as well.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +22,7 @@ pub(super) const FENCING: &str = "fencing";
 /// An operation or a fencing in flight.
 #[derive(Debug)]
 pub(super) struct Operation {
-    /// Its transition key, or the ID of the fencing.
+    /// The transition key, or the ID of the fencing.
     pub(super) key: String,
     /// The resource, or the target of the fencing.
     pub(super) subject: String,
@@ -35,7 +36,7 @@ pub(super) struct Operation {
 }
 
 impl Operation {
-    /// `stop of vm1 on host2`.
+    /// Describes the operation, such as `stop of vm1 on host2`.
     pub(super) fn describe(&self) -> String {
         match self.task.as_str() {
             FENCING => format!("fencing of {}", self.subject),
@@ -87,7 +88,7 @@ impl Node {
         }
     }
 
-    /// Passes the hosts' load to the current plan, and asks for the next plan when an operation that it waits for has ended.
+    /// Passes the load of earlier operations to the current plan, and requests the next plan when an awaited operation has ended.
     pub(super) fn step_earlier_operations(&mut self) {
         if self.planner.planned_around.is_empty() {
             return;
@@ -104,10 +105,11 @@ impl Node {
         }
     }
 
-    /// The scheduler's input while operations are in flight.
+    /// Returns the scheduler's input while operations are in flight.
     ///
-    /// Pacemaker's rules take a pending stop for done, and a pending migration for a resource that runs twice. So what takes a
-    /// resource down is shown as not begun, and it keeps its memory. A migration is pinned to its target.
+    /// Pacemaker's rules treat a pending stop as done, and a pending migration as a resource that runs twice. So operations that
+    /// take a resource down are shown as not begun, and the resource still occupies its host's memory. A migration is pinned to
+    /// its target.
     pub(super) fn planning_input_in_flight(&self) -> (Cib, Absences) {
         let mut before = (*self.replica).clone();
         let mut pins = Vec::new();
@@ -135,7 +137,7 @@ impl Node {
     }
 }
 
-/// The places that these operations take on their hosts.
+/// Returns the slots that these operations use on their hosts.
 pub(super) fn load_of(operations: &[Operation]) -> Others {
     let mut others = Others::default();
     for operation in operations.iter().filter(|one| one.task != FENCING) {

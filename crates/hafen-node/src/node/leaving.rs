@@ -1,7 +1,8 @@
-//! A host that leaves in good order.
+//! The clean shutdown of a host.
 //!
-//! It is probed first, and counts as off only if the ownership ledger has no claim for it. Otherwise it stays on record with its claims, as in
-//! maintenance mode, and nothing that it may run starts elsewhere.
+//! A host that has left cleanly is not fenced, so a resource that still runs there could start a second time. The host is
+//! therefore probed first, and counts as off only if the ownership ledger has no claim for it. Otherwise it stays on record with
+//! its claims, as in maintenance mode, and nothing that it may run starts elsewhere.
 
 use std::collections::BTreeSet;
 
@@ -22,8 +23,9 @@ use crate::testing::Mistake;
 use crate::{events, history};
 
 impl Node {
-    /// Lets a host's shutdown wait for its probes, which Pacemaker's rules do not. It would count as off with whatever they find.
-    /// A shutdown that will be refused waits for all other steps, because the refusal ends the plan before they begin.
+    /// Makes a host's shutdown wait for its probes, which Pacemaker's rules do not. Otherwise the host would count as off,
+    /// whatever they find. A shutdown that will be refused waits for all other actions, because the refusal would end the plan
+    /// before they begin.
     pub(super) fn probe_before_leaving(&self, plan: &mut Plan) {
         let shutdowns = plan.actions.iter().filter(|action| action.task() == "do_shutdown");
         let shutdowns: Vec<(u32, HostId)> = shutdowns
@@ -46,7 +48,7 @@ impl Node {
         }
     }
 
-    /// Whether a resource keeps a host from leaving, and the plan does nothing with it there.
+    /// Whether a resource keeps a host from leaving, and the plan has no action for it there.
     fn is_kept_despite(&self, plan: &Plan, host: HostId) -> bool {
         let Some(HostRecord { uname, status, .. }) = self.replica.hosts.get(&host) else { return false };
         let is_planned = |id: &str| {
@@ -62,7 +64,8 @@ impl Node {
         !status.arriving.keys().map(String::as_str).chain(shared).all(is_planned)
     }
 
-    /// A resource of a host that a host without a daemon may run too, and that host's name. Plans leave such a resource alone everywhere.
+    /// Returns a resource of this host that a host without a daemon may run too, and that host's name. Plans leave such a
+    /// resource alone everywhere.
     fn shared_with_silent_host(&self, host: HostId) -> Option<(&str, &str)> {
         let claims = &self.replica.hosts.get(&host)?.status.claims;
         let is_silent =
@@ -78,7 +81,7 @@ impl Node {
         })
     }
 
-    /// Why a host must stay although the plan lets it leave.
+    /// Returns the reason why a host must stay although the plan lets it leave, if there is one.
     pub(super) fn cannot_leave(&mut self, host: HostId) -> Option<String> {
         let HostRecord { uname: name, status, .. } = self.replica.hosts.get(&host)?;
         if !status.arriving.is_empty() {
@@ -122,7 +125,7 @@ impl Node {
         let event = self.log(events::left(&name, &left));
         if from == self.me() {
             self.left();
-            // Before the daemon ends: its next run must not find the wish to leave again.
+            // Write the checkpoint before the daemon exits, so that its next run does not find the shutdown request.
             self.remember();
             let reason = "left the cluster in good order".to_string();
             self.outputs.push_back(Output::Bus(hafen_protocol::Transmission::Leave));

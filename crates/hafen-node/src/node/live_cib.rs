@@ -1,4 +1,4 @@
-//! The whole CIB, as this member knows it, and what its properties say.
+//! Builds the whole CIB, with its status section, from this member's state, and reads cluster properties.
 
 use std::collections::BTreeMap;
 
@@ -24,19 +24,18 @@ fn claimed_part(status: &HostStatus) -> HostStatus {
 }
 
 impl Node {
-    /// Whether hosts are fenced.
     pub(super) fn fencing_enabled(&self) -> bool {
         self.replica.properties().fencing_enabled
     }
 
-    /// How long a host may be without its daemon, in milliseconds: the property `daemon-restart-timeout`, else the
+    /// Returns how long a host may be without its daemon, in milliseconds: the property `daemon-restart-timeout`, or else the
     /// daemon's own setting.
     pub(super) fn daemon_restart_timeout_ms(&self) -> u64 {
         let configured_ms = self.replica.properties().daemon_restart_timeout_ms;
         configured_ms.unwrap_or(self.settings.daemon_restart_timeout_ms)
     }
 
-    /// Which proof frees what a fenced host ran.
+    /// Returns the weakest proof of fencing that releases a host's resources (`fencing-proof-minimum`).
     pub(super) fn proof_minimum(&self) -> hafen_protocol::message::ProofLevel {
         self.replica.properties().proof_minimum
     }
@@ -51,7 +50,7 @@ impl Node {
         self.cib_of(&self.replica, &BTreeMap::new())
     }
 
-    /// `reduced` replaces the status of some hosts.
+    /// Builds the whole CIB from a replica. `reduced` replaces the status of some hosts.
     fn cib_of(&self, replica: &Replica, reduced: &BTreeMap<HostId, HostStatus>) -> Cib {
         let mut cib = self.replica.cib().clone();
         let root = cib.root().node();
@@ -61,7 +60,7 @@ impl Node {
             cib.document_mut().set_attribute(root, "dc-uuid", &coordinator.host.to_string());
         }
         if !self.quorate() && self.quorate_ring > 0 {
-            // What no-quorum-policy=fence looks at: quorum was lost, it is not just awaited.
+            // no-quorum-policy=fence acts only if this is set: quorum was lost, not just never reached.
             cib.document_mut().set_attribute(root, "no-quorum-panic", "true");
         }
         let snapshots = replica.hosts.iter().map(|(&host, record)| status_xml::HostSnapshot {
@@ -75,7 +74,8 @@ impl Node {
         cib
     }
 
-    /// Nodes of the configuration that are no hosts of this cluster, by id and name: a text from another cluster brought them.
+    /// Returns the IDs and names of CIB nodes that are not hosts of this cluster, as a configuration from another cluster brings
+    /// them.
     pub(super) fn strangers(&self) -> Vec<(String, String)> {
         let known = |name: &str| self.replica.host_by_name(name).is_some();
         let nodes = self.replica.cib().nodes().into_iter().flat_map(|nodes| nodes.children_named("node"));
@@ -87,14 +87,14 @@ impl Node {
         names.filter(|(_, name)| !known(name)).collect()
     }
 
-    /// The whole CIB as plans need it: with a node for each host that may run something. A configuration from before a
-    /// host joined does not know it, and what the host runs would start a second time elsewhere. And without those that are no
-    /// hosts here: they would be fenced for ever.
+    /// Returns the whole CIB as plans need it, with a node for each host that may run something. A configuration from before a
+    /// host joined lacks that node, and the host's resources would start a second time elsewhere. Nodes that are not hosts of
+    /// this cluster are dropped, or they would be fenced for ever.
     pub fn planning_cib(&self) -> Cib {
         self.corrected(self.live_cib())
     }
 
-    /// The same in the short form, with the status of this or another replica.
+    /// Returns `planning_cib` in the short form (see `Absences`), with the status of the given replica.
     pub(super) fn planning_input(&self, replica: &Replica) -> (Cib, Absences) {
         let (absences, reduced) = Absences::take(replica);
         let mut cib = self.cib_of(replica, &reduced);
@@ -109,7 +109,7 @@ impl Node {
         cib
     }
 
-    /// The input for choosing fence devices, which depends only on what runs.
+    /// Returns the CIB for choosing fence devices. The choice depends only on what runs, so other histories are left out.
     pub(super) fn fencing_cib(&self) -> Cib {
         let reduced = self.replica.hosts.iter().map(|(host, record)| (*host, claimed_part(&record.status)));
         self.with_known_hosts(self.cib_of(&self.replica, &reduced.collect()))

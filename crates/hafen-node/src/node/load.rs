@@ -1,5 +1,4 @@
-//! How busy the hosts are: each tells the others its level when that changes, in the order, so that whoever coordinates
-//! knows it.
+//! The hosts' load. Each host multicasts its level when that changes, so that any coordinator knows it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,48 +11,48 @@ use crate::events;
 use crate::membership::Phase;
 use crate::properties;
 
-/// From so many percent of `load-threshold` on a host is busy: a little, more, very.
+/// Percentages of `load-threshold` above which a host's load is low, medium and high.
 const LOW_PERCENT: u64 = 120;
 const MEDIUM_PERCENT: u64 = 160;
 const HIGH_PERCENT: u64 = 200;
 
-/// This host's load, and what all have told.
+/// This host's load, and the reports of all hosts.
 #[derive(Debug, Default)]
 pub(super) struct Load {
-    /// What was measured last.
+    /// The last sample.
     measured: Option<HostLoad>,
-    /// What counts: a level that was found twice in a row, so that a short peak changes nothing.
+    /// The load in effect. It needs two equal samples in a row, so that a short peak changes nothing.
     current: Option<HostLoad>,
-    /// What was said in this view.
+    /// The load that this host has sent in this view.
     said: Option<HostLoad>,
     told: Loads,
-    /// What this host uses, until the others are told.
+    /// This host's measured usage, until it is sent.
     usage: Option<Box<HostUsage>>,
-    /// What the hosts have told of that.
+    /// The usage that each host has reported.
     usages: BTreeMap<HostId, HostUsage>,
 }
 
 impl Load {
-    /// A view begins: those who come do not know what was said before.
+    /// Begins a view. The load is sent again, because new members do not know it.
     pub(super) fn begin(&mut self, present: &BTreeSet<HostId>) {
         self.said = None;
         self.told.retain(|host, _| present.contains(host));
         self.usages.retain(|host, _| present.contains(host));
     }
 
-    /// The daemon has looked what this host uses.
+    /// Stores this host's measured usage for the next report.
     pub(super) fn measured_usage(&mut self, usage: HostUsage) {
         self.usage = Some(Box::new(usage));
     }
 
-    /// What a host uses, as it told last.
+    /// Returns the usage that a host has last reported.
     pub(super) fn usage_of(&self, host: HostId) -> Option<&HostUsage> {
         self.usages.get(&host)
     }
 }
 
 impl Node {
-    /// The daemon has looked: the load of a minute, in hundredths, and how many cores share it.
+    /// Handles a sample: the one-minute load average in hundredths, and the number of cores.
     pub(super) fn load_measured(&mut self, load_hundredths: u64, cores: u32) {
         let threshold = properties::load_threshold_percent(self.replica.cib());
         let level = level_of(load_hundredths / u64::from(cores.max(1)), threshold);
@@ -68,7 +67,7 @@ impl Node {
         }
     }
 
-    /// Tells the others what has changed.
+    /// Multicasts this host's load and usage if they have changed.
     pub(super) fn step_load(&mut self) {
         let is_new = self.load.said != self.load.current || self.load.usage.is_some();
         if self.membership.phase != Phase::Synchronised || !is_new {
@@ -81,7 +80,7 @@ impl Node {
         }
     }
 
-    /// A member told its load.
+    /// Records a member's reported load.
     pub(super) fn load_delivered(&mut self, from: MemberId, mut load: HostLoad) {
         if let Some(usage) = load.usage.take() {
             self.load.usages.insert(from.host, *usage);
@@ -89,13 +88,13 @@ impl Node {
         self.load.told.insert(from.host, load);
     }
 
-    /// What hosts told of their load.
+    /// Returns the load that each host has reported.
     pub fn loads(&self) -> &BTreeMap<HostId, HostLoad> {
         &self.load.told
     }
 }
 
-/// The level of a load for each core, in percent, with a threshold of so many percent; 0: hosts are never busy.
+/// Returns the level for a load per core and a threshold, both in percent. With a threshold of 0, hosts are never busy.
 fn level_of(load_percent: u64, threshold_percent: u64) -> LoadLevel {
     let scaled = load_percent.saturating_mul(100);
     let beyond = |percent: u64| scaled > threshold_percent.saturating_mul(percent);

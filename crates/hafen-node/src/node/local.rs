@@ -1,4 +1,8 @@
-//! This host: what its executor holds, what it was told to run, and what it has not yet told the others.
+//! This host's side of operations: its executor, its unsent results, its checkpoint and its watchdog.
+//!
+//! The daemon can crash while agents keep running. So an operation is written to the checkpoint before the executor gets it, and
+//! a result is acknowledged only after it is recorded. Otherwise the next daemon could report a running resource as stopped, and
+//! it would start a second time elsewhere.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -17,25 +21,26 @@ use crate::membership::Phase;
 use crate::properties::watchdog_limit_ms;
 use crate::replica::{HostRecord, HostState, Replica, site_of};
 
-/// Names a recurring operation.
+/// The executor's name for the resource, the task, and the interval in milliseconds.
 type RecurringKey = (String, String, u64);
 
-/// What a next run of the daemon in the same boot must know of this one.
+/// The state that the daemon's next run in the same boot needs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Checkpoint {
-    /// The boot that it belongs to.
+    /// The boot in which the checkpoint is valid.
     pub boot_id: String,
-    /// What runs and ran on this host.
+    /// This host's status, with its claims and operation history.
     pub status: HostStatus,
     /// The recurring operations that were set up.
     pub recurring: Vec<CopyOnChange<Execute>>,
-    /// Whether the cluster had planned.
+    /// Whether the cluster had planned since its start.
     #[serde(default)]
     pub seasoned: bool,
-    /// Whether this host has been in a ring with quorum and another host since it booted.
+    /// Whether this host may fence: since it booted, it has been in a quorate ring with another host, or an operator has
+    /// confirmed that a host is off.
     #[serde(default)]
     pub seen_quorum: bool,
-    /// Whether this boot is to end by the host's own watchdog.
+    /// Whether this host is being fenced by its own watchdog.
     #[serde(default)]
     pub doomed: bool,
     /// The other hosts that were off.
@@ -44,37 +49,37 @@ pub struct Checkpoint {
 }
 
 impl Checkpoint {
-    /// As it is kept, and given to the next run.
+    /// Serialises the checkpoint for storage.
     pub fn to_bytes(&self) -> Vec<u8> {
         // Serialization into memory fails only for maps without string keys; there are none.
         serde_json::to_vec(self).unwrap_or_default()
     }
 }
 
-/// This member's own host.
+/// The state of this member's own host.
 #[derive(Debug, Default)]
 pub(super) struct Local {
-    /// Whether the executor can be told anything.
+    /// Whether the executor is connected.
     connected: bool,
-    /// Whether it has said what it holds since this daemon started.
+    /// Whether the executor has reported its operations since this daemon started.
     known: bool,
-    /// Whether this view was greeted.
+    /// Whether this member has sent its hello in this view.
     greeted: bool,
     /// Orders that wait for the executor.
     runs: VecDeque<Admitted<Execute>>,
     recurring: BTreeMap<RecurringKey, CopyOnChange<Execute>>,
-    /// Results that did not come back in the total order yet, by their numbers.
+    /// Results that the bus has not delivered yet, by sequence number.
     results: BTreeMap<u64, OperationResult>,
     results_said: BTreeSet<u64>,
     fence_results: BTreeMap<String, FenceResult>,
     fence_results_said: BTreeSet<String>,
     was_seasoned: bool,
     seen_quorum: bool,
-    /// What the executor was told last of its watchdog.
+    /// The last watchdog report to the executor.
     watchdog: Option<Output>,
-    /// This host is being fenced by its own watchdog: it is not fed again.
+    /// Whether this host is being fenced by its own watchdog, which is then never fed again.
     doomed: bool,
-    /// Others say that this host was removed while it was off.
+    /// Whether other hosts report that this one was removed while it was off.
     removed: bool,
     /// The previous daemon's record, until this one's first view.
     pub(super) hosts_off: Option<HostsOff>,
@@ -84,7 +89,7 @@ pub(super) struct Local {
 }
 
 impl Local {
-    /// What an earlier run of the daemon in this boot of the host knew.
+    /// Restores the checkpoint of an earlier run of the daemon, if it is from this boot.
     pub(super) fn recall(remembered: Option<&[u8]>, identity: &Identity, replica: &mut Replica) -> Local {
         let mut local = Local::default();
         let recalled = remembered.and_then(|bytes| serde_json::from_slice::<Checkpoint>(bytes).ok());
@@ -94,7 +99,7 @@ impl Local {
             let record = replica.hosts.entry(identity.host).or_insert_with(unlisted);
             record.status = recalled.status;
             crate::claims::derive_missing(&mut record.status);
-            // It was the earlier run that was to leave; this one was started.
+            // The shutdown request was for the earlier run, not for this one.
             record.status.attributes.remove("shutdown");
             record.status.attributes.remove(LEFT_RUNNING);
             local.was_seasoned = recalled.seasoned;
@@ -107,7 +112,7 @@ impl Local {
         local
     }
 
-    /// Whether the executor has said what it holds.
+    /// Whether the executor has reported its operations.
     pub(super) fn knows_its_host(&self) -> bool {
         self.known
     }
@@ -117,12 +122,11 @@ impl Local {
         self.was_seasoned
     }
 
-    /// Where this host was in a cluster that had planned, that stays known.
+    /// Notes that this host was in a cluster that had planned. The flag is never cleared.
     pub(super) fn remember_season(&mut self, seasoned: bool) {
         self.was_seasoned |= seasoned;
     }
 
-    /// What others say of this host's place in the cluster.
     pub(super) fn set_removed(&mut self, removed: bool) {
         self.removed = removed;
     }
@@ -132,32 +136,32 @@ impl Local {
         self.removed
     }
 
-    /// This host is in a ring with quorum and another host.
+    /// Allows this host to fence, after a quorate ring with another host or an operator's confirmation.
     pub(super) fn seen_quorum_with_others(&mut self) {
         self.changed |= !self.seen_quorum;
         self.seen_quorum = true;
     }
 
-    /// Whether this host may fence others. One that has just booted may have been fenced itself, and must not
-    /// shoot back before it has seen its cluster, or an operator has said that the others are off.
+    /// Whether this host may fence others. One that has just booted may have been fenced itself. It must not fence back until it
+    /// has seen its cluster, or an operator has confirmed that a host is off.
     pub(super) fn may_fence(&self) -> bool {
         self.seen_quorum
     }
 
-    /// This host is to end by its own watchdog.
+    /// Notes that this host is being fenced by its own watchdog.
     pub(super) fn expect_reset(&mut self) {
         self.doomed = true;
         self.changed = true;
     }
 
-    /// Whether the view can be greeted now; true once a view.
+    /// Whether to send the hello now. Returns true once in each view, after the executor has reported.
     pub(super) fn take_greeting(&mut self) -> bool {
         let now = self.known && !self.greeted;
         self.greeted |= now;
         now
     }
 
-    /// What was said in the old view and did not come back may be lost.
+    /// Marks undelivered messages to be sent again, since they may be lost with the old view.
     pub(super) fn view_changed(&mut self) {
         self.greeted = false;
         self.results_said.clear();
@@ -165,18 +169,18 @@ impl Local {
         self.leaving_said = false;
     }
 
-    /// What this host remembers across a restart of its daemon has changed: it is written down at the next step.
+    /// Marks the checkpoint as changed, so that the next step writes it.
     pub(super) fn mark_dirty(&mut self) {
         self.changed = true;
     }
 
-    /// An own result came back in the total order: all who are here have it.
+    /// Drops one of this host's results after the bus has delivered it back in the total order.
     pub(super) fn result_delivered(&mut self, sequence: u64) {
         self.results.remove(&sequence);
         self.results_said.remove(&sequence);
     }
 
-    /// An own fencing's end came back in the total order.
+    /// Drops one of this host's fencing results after the bus has delivered it.
     pub(super) fn fence_result_delivered(&mut self, id: &str) {
         self.fence_results.remove(id);
         self.fence_results_said.remove(id);
@@ -184,7 +188,7 @@ impl Local {
 }
 
 impl Node {
-    /// The executor is connected: bring together what it holds and what is on record.
+    /// Reconciles the operations of an executor that has connected with those on record.
     pub(super) fn executor_connected(
         &mut self,
         accepted: &[Execute],
@@ -206,8 +210,8 @@ impl Node {
         self.greet_if_ready();
     }
 
-    /// Orders on record that the executor never got: a new daemon forgets them, since they never began; the daemon that
-    /// gave them gives them again.
+    /// Handles recorded orders that the executor never got. A new daemon (`first`) withdraws them, since they never began. The
+    /// daemon that issued them passes them on again.
     fn reconcile_pending(&mut self, accepted: &[Execute], first: bool) {
         let mine = self.me().host;
         let Some(record) = self.replica.hosts.get(&mine) else { return };
@@ -245,7 +249,7 @@ impl Node {
         self.local.changed = true;
     }
 
-    /// Recurring operations that the executor lost are set up again; those that nobody wants any more are ended.
+    /// Restarts the recurring operations that the executor has lost, and cancels those that are not on record.
     fn reconcile_recurring(&mut self, accepted: &[Execute]) {
         let held: BTreeSet<RecurringKey> =
             accepted.iter().filter(|order| order.interval_ms > 0).map(recurring_key).collect();
@@ -266,13 +270,13 @@ impl Node {
         }
     }
 
-    /// The connection to the executor broke. What it runs goes on.
+    /// Handles a broken connection to the executor. Its operations keep running.
     pub(super) fn executor_lost(&mut self) {
         self.local.connected = false;
         self.log(events::executor_lost());
     }
 
-    /// Runs an order here; remembered before the executor hears of it.
+    /// Runs an order on this host. The checkpoint is written before the executor gets it.
     pub(super) fn run_here(&mut self, order: Admitted<Execute>) {
         if !self.local.connected {
             self.local.runs.push_back(order);
@@ -288,7 +292,7 @@ impl Node {
         self.outputs.push_back(Output::Run(Box::new(order)));
     }
 
-    /// Forgets here what the order forgot on record.
+    /// Cancels the recurring operations that a `Forget` removed from the history: one, or all of the resource.
     pub(super) fn forget_here(&mut self, resource: &str, operation: Option<&(String, u64)>) {
         match operation {
             Some((task, interval_ms)) => {
@@ -312,7 +316,7 @@ impl Node {
         }
     }
 
-    /// Ends the recurring operations of sessions with remote nodes that are over.
+    /// Cancels the recurring operations of ended sessions with remote nodes.
     fn cancel_ended_sessions(&mut self) {
         let Some(record) = self.replica.hosts.get(&self.me().host) else { return };
         let is_over = |order: &Execute| {
@@ -332,7 +336,7 @@ impl Node {
         });
     }
 
-    /// An operation ended here: the others must hear of it, in the total order.
+    /// Queues the result of a local operation for the bus.
     pub(super) fn operation_ended(&mut self, mut result: OperationResult) {
         if result.order.is_of_connection() && result.order.task == "stop" {
             // Nothing of a connection is left on its host, even if the agent was killed.
@@ -347,12 +351,12 @@ impl Node {
         self.local.results.insert(result.sequence, result);
     }
 
-    /// A fencing that this member did has ended.
+    /// Queues the result of a fencing that this member ran.
     pub(super) fn fence_ended_here(&mut self, result: FenceResult) {
         self.local.fence_results.insert(result.id.clone(), result);
     }
 
-    /// A fencing was not even begun, which everybody hears with the reason.
+    /// Queues a failed result, with the reason, for a fencing that never began.
     pub(super) fn fencing_not_begun(&mut self, id: String, why: String) {
         let (outcome, wall_ms) = (Err(why), self.now.wall_ms);
         self.fence_ended_here(FenceResult {
@@ -365,7 +369,7 @@ impl Node {
         });
     }
 
-    /// The coordinator has seen this host empty: it may go.
+    /// Handles the coordinator's permission to leave, which it gives once the host is drained.
     pub(super) fn shutdown_ordered(&mut self, host: hafen_protocol::HostId) {
         if host == self.me().host {
             self.local.leaving = true;
@@ -381,15 +385,15 @@ impl Node {
             .is_some_and(|record| record.status.claims.may_run_something())
     }
 
-    /// Whether the executor has reported what it holds, and the ownership ledger has no claim for this host.
+    /// Whether the executor has reported its operations, and the ownership ledger has no claim for this host.
     #[must_use]
     pub fn runs_nothing_for_certain(&self) -> bool {
         self.local.knows_its_host() && self.runs_nothing()
     }
 
-    /// The watchdog may be fed while there is quorum, or nothing runs here, or policy permits to go on without; never
-    /// again when this host is to end by it. Where the others count on watchdogs no policy permits it: they take what
-    /// runs on a host that they have lost for ended after `stonith-watchdog-timeout`.
+    /// Reports whether the watchdog may be fed: with quorum, if nothing runs here, or if `no-quorum-policy` allows going on. It
+    /// is never fed again once this host is being fenced by it. If the others rely on watchdogs, the policy does not count,
+    /// because they treat a lost host's resources as stopped after `stonith-watchdog-timeout`.
     ///
     /// A restarted daemon that may run something reports nothing before its first view. The executor then feeds for the rest of
     /// `daemon-restart-timeout`, as if no daemon had come. "Do not feed" would cut that time short and reset a healthy host.
@@ -412,7 +416,7 @@ impl Node {
         }
     }
 
-    /// Says what did not come back yet, and remembers what changed.
+    /// Updates the watchdog report, sends pending messages, and writes the checkpoint if it has changed.
     pub(super) fn step_local(&mut self) {
         self.step_watchdog();
         if self.membership.phase == Phase::Synchronised {
@@ -457,7 +461,7 @@ impl Node {
         }
     }
 
-    /// Puts out what a next run of this daemon must know.
+    /// Emits the checkpoint for the daemon's next run.
     pub(super) fn remember(&mut self) {
         self.local.changed = false;
         self.cancel_ended_sessions();

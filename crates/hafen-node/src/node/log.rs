@@ -1,4 +1,4 @@
-//! The event log's entries: counted, with those that led to them.
+//! Numbers the entries of the event log, and links each one to the entries that caused it.
 
 use std::collections::BTreeMap;
 
@@ -9,13 +9,13 @@ use super::Node;
 use crate::api::Output;
 use crate::events::{self, Loss};
 
-/// So many entries back something that began is remembered, and its end is told as its consequence.
+/// Number of events for which the start of an operation or fencing is remembered, so that its end can name it as a cause.
 const REMEMBERED: u64 = 4096;
 
-/// So many entries are named as causes of one.
+/// Limit of the causes that one event lists.
 const CAUSES_MAXIMUM: usize = 16;
 
-/// Why something has to be done: in words, and the entries that tell of it.
+/// The reason for an action: a text, and the numbers of the events behind it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Cause {
     pub(super) text: String,
@@ -33,7 +33,7 @@ impl Cause {
         Cause { text: text.into(), events: vec![event] }
     }
 
-    /// Something else has to be answered, too: its words are the first one's.
+    /// Adds the events of another cause. The text of the first cause is kept.
     pub(super) fn join(&mut self, other: Cause) {
         let new: Vec<u64> = other.events.into_iter().filter(|event| !self.events.contains(event)).collect();
         self.events.extend(new);
@@ -41,21 +41,22 @@ impl Cause {
     }
 }
 
-/// What later entries may be consequences of, by this node's own count.
+/// The events that later ones may name as causes, by this node's own event numbers.
 #[derive(Debug, Default)]
 pub(super) struct Log {
     count: u64,
-    /// The current view.
+    /// The event of the current view.
     view: Option<u64>,
-    /// The last loss of each host.
+    /// The event of each host's last loss.
     losses: BTreeMap<String, u64>,
-    /// Operations by transition key, and fencings by id.
+    /// The start events of operations by transition key, and of fencings by ID.
     begun: BTreeMap<String, u64>,
-    /// The transition that this member drives.
+    /// The start event of the transition that this member drives.
     plan: Option<u64>,
-    /// The ends of its fencings: starts waited for them.
+    /// The results of fencings during that transition. Its starts waited for them.
     fenced: Vec<u64>,
-    /// The resources that a fencing has ended, with its entry. Their starts follow from it, whichever plan orders them.
+    /// The resources that a fencing has stopped, with its event. That event is a cause of their starts, whichever plan orders
+    /// them.
     to_recover: BTreeMap<String, u64>,
 }
 
@@ -75,7 +76,7 @@ impl Log {
         self.begun.insert(id.to_owned(), event);
     }
 
-    /// What the new view brought: who was lost with it, if anybody.
+    /// Returns the current view as a cause, with the hosts that were lost since it began.
     pub(super) fn view_cause(&self) -> Cause {
         let lost = self.losses.iter().filter(|(_, loss)| Some(**loss) > self.view);
         let (names, losses): (Vec<&str>, Vec<u64>) = lost.map(|(host, loss)| (host.as_str(), *loss)).unzip();
@@ -89,12 +90,12 @@ impl Log {
 }
 
 impl Node {
-    /// Tells the event log. Returns the entry's number in this node's count.
+    /// Logs an event. Returns its number, which is local to this node.
     pub(super) fn log(&mut self, event: Event) -> u64 {
         self.log_because(event, Vec::new())
     }
 
-    /// The same for a consequence of earlier entries.
+    /// Logs an event with the numbers of the events that caused it. Returns its number.
     pub(super) fn log_because(&mut self, event: Event, causes: Vec<u64>) -> u64 {
         self.log.count += 1;
         let (number, wall_ms, host) = (self.log.count, self.now.wall_ms, self.identity.uname.clone());
@@ -106,7 +107,7 @@ impl Node {
         self.log.view = Some(self.log(events::view(members, ring)));
     }
 
-    /// A host is lost: because of the view, or of what was told of the host since.
+    /// Logs the loss of a host. Its cause is the current view, or an earlier loss of that host in this view.
     pub(super) fn log_loss(&mut self, host: &str, loss: &Loss, cause: &str) -> u64 {
         let before = self.log.losses.get(host).copied().max(self.log.view);
         let number = self.log_because(events::host_lost(host, loss, cause), before.into_iter().collect());
@@ -114,19 +115,19 @@ impl Node {
         number
     }
 
-    /// A transition of this member begins.
+    /// Logs the start of a transition of this member.
     pub(super) fn log_plan(&mut self, event: Event, causes: Vec<u64>) {
         self.log.plan = Some(self.log_because(event, causes));
         self.log.fenced.clear();
     }
 
-    /// It ends, and nothing more belongs to it; `causes`: what ended it.
+    /// Logs the end of the current transition. `causes` are the events that ended it.
     pub(super) fn log_plan_ended(&mut self, event: Event, causes: Vec<u64>) -> u64 {
         let causes = self.log.plan.take().into_iter().chain(causes).collect();
         self.log_because(event, causes)
     }
 
-    /// The transition of this member that a key belongs to.
+    /// Returns the start event of the current transition, if the transition key is one of this member's.
     fn own_plan(&self, key: &str) -> Option<u64> {
         self.log.plan.filter(|_| key.ends_with(&self.settings.transition_uuid))
     }

@@ -1,4 +1,4 @@
-//! What plans do for virtual machines beyond Pacemaker's rules: definitions, start order, drains, and the shutdown of all hosts.
+//! Additions to Pacemaker's rules for VMs: definitions, start order, drains, and the shutdown of all hosts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,15 +16,15 @@ use crate::driver::Pacing;
 use crate::replica::{HostRecord, HostState};
 use crate::{events, history};
 
-/// The meta attribute of a stop that says why the machine does not migrate.
+/// The meta attribute of a stop that gives the reason why the VM is not migrated.
 const DRAIN_REASON: &str = "drain_reason";
 /// The last migration of a drain gets at least this long, in milliseconds.
 const LAST_MIGRATION_MS: u64 = 30_000;
-/// The default limit of a host's VM migrations in each direction. They share one link, so more of them only make each one slower than its
-/// guest changes its memory.
+/// Default limit of a host's concurrent VM migrations in each direction. They share one link, so with more of them each one would
+/// copy memory more slowly than its guest changes it.
 const VM_MIGRATION_LIMIT: usize = 2;
 
-/// For each resource that a plan migrates, those that a constraint keeps on other hosts.
+/// Returns, for each resource that a plan migrates, the resources that a colocation of `-INFINITY` keeps apart from it.
 fn kept_apart(cib: &Cib, plan: &Plan) -> BTreeMap<String, BTreeSet<String>> {
     let migrating = plan.actions.iter().filter_map(|action| match &action.kind {
         ActionKind::Resource { resource, task, .. } if task == "migrate_to" => Some(resource.id.as_str()),
@@ -63,7 +63,8 @@ impl Node {
         self.present_hosts().any(|record| record.status.attributes.contains_key(SHUTDOWN_ALL))
     }
 
-    /// What `hafen shutdown --all` wants of this host, once nothing is left to stop anywhere. Until then the others need its vote.
+    /// Returns the action that `hafen shutdown --all` requests of this host, once nothing is left to stop anywhere. Until then
+    /// the other hosts need its vote.
     pub fn shutdown_due(&self) -> Option<&str> {
         let wish = self.replica.hosts.get(&self.me().host)?.status.attributes.get(SHUTDOWN_ALL)?;
         let is_idle = self.present_hosts().all(|record| !record.status.claims.may_run_something());
@@ -107,7 +108,7 @@ impl Node {
         }
     }
 
-    /// How long a host that shuts down may still migrate.
+    /// Returns how long a draining host may still migrate resources, or `None` if it is not draining.
     pub(super) fn drain_left_ms(&self, host: HostId) -> Option<u64> {
         let age_ms = self.drain_age_ms(host)?;
         Some(match self.replica.cib().property_duration_ms("drain-timeout") {
@@ -126,15 +127,15 @@ impl Node {
         instances.filter_map(|instance| instance.split(':').next()).collect()
     }
 
-    /// Adds to an order what the scheduler does not know.
+    /// Adds the VM's definition, time limits or a drain reason to an order. The scheduler knows none of them.
     pub(super) fn complete_for_machine(&self, order: &mut Execute, plan: &Plan) {
         let is_own = is_kept_by(order.provider.as_deref(), &order.agent);
         if is_own {
-            // An option of the operation must not stand in for the VM's own.
+            // An option of the operation must not replace the VM's own definition.
             order.meta.remove(DEFINITION);
         }
         let more = match (order.task.as_str(), self.drain_left_ms(order.host)) {
-            // As a parameter, each change of it would restart the machine.
+            // The definition is a meta attribute. As a parameter, each change of it would restart the VM.
             ("start", _) if is_own => {
                 let packed =
                     self.replica.cib().resource(&order.resource).and_then(|one| one.meta(DEFINITION));

@@ -1,4 +1,8 @@
-//! What operators say about hosts: that they are off, and that the cluster goes on without them.
+//! Handles an operator's confirmations that a host is off, and that the cluster may proceed without it. Also reports the fencing
+//! history.
+//!
+//! A confirmation counts as a proof of fencing, so a wrong or outdated one could start a VM twice. It therefore applies only to
+//! the incarnation of the host's daemon that was known when it was given, and is refused for a host that is visibly up.
 
 use hafen_protocol::client::{FenceOutcome, FenceRecord, Reply};
 use hafen_protocol::message::{FenceResult, FenceStart, Operator, ProofLevel};
@@ -14,7 +18,7 @@ use crate::events;
 use crate::replica::{FenceEntry, OUTCOME_UNKNOWN};
 use crate::testing::Mistake;
 
-/// More terms than a host that is absent can have gone through alone.
+/// Upper bound of the terms that an absent host can have gone through alone.
 const ABSENT_TERMS_MAXIMUM: u64 = 1_000_000;
 
 /// Why `proceed-without` is refused for a minority that only watchdogs fence, and what helps instead.
@@ -22,19 +26,20 @@ const WATCHDOG_NEEDS_HALF: &str = "fewer than half of the hosts cannot go on whi
      the others could come back unseen, take these hosts for reset, and start their resources again";
 const WATCHDOG_WAY_OUT: &str = "Start one of the missing hosts";
 
-/// A human's word about a host.
+/// An operator's confirmation that a host is off.
 #[derive(Debug)]
 pub(super) struct Word {
-    /// Who gave it.
+    /// The user or program that gave it.
     pub(super) origin: String,
-    /// When, in milliseconds since the Unix epoch.
+    /// The time of the confirmation, in milliseconds since the Unix epoch.
     pub(super) wall_ms: u64,
-    /// The run of the host's daemon that was known then, 0 for none.
+    /// The incarnation of the host's daemon that was known then, or 0 if none was. `None` if an older release sent the
+    /// confirmation.
     pub(super) run: Option<Incarnation>,
 }
 
 impl Node {
-    /// Why this member must not fence a host by itself now.
+    /// Returns the reason why this member must not fence a host on its own initiative, or `None` if it may.
     pub(super) fn fencing_held_back(&self, target: HostId, action: &str) -> Option<String> {
         if target == self.me().host || action == "on" {
             return None;
@@ -52,7 +57,7 @@ impl Node {
         ))
     }
 
-    /// Tells once that a fencing is held back; the status goes on telling.
+    /// Records that a fencing is held back, and logs it once. The status keeps reporting it.
     pub(super) fn note_held_back(&mut self, target: HostId, why: String) {
         let name = self.replica.uname(target);
         if self.planner.held_back.insert(target, why.clone()).is_none() {
@@ -60,13 +65,13 @@ impl Node {
         }
     }
 
-    /// Whether a host's daemon is here, or a remote node's connection works.
+    /// Whether a host's daemon is present, or a remote node's connection has not failed.
     fn answers(&self, host: HostId) -> bool {
         self.membership.present().contains(&host)
             || self.replica.remote_name(host).is_some_and(|name| !self.replica.connection_has_failed(name))
     }
 
-    /// A human vouches that a host is off. False: it is here, so it is not.
+    /// Applies an operator's confirmation that a host is off. Returns `false` if the host is up, or the confirmation is outdated.
     pub(super) fn vouched_off(
         &mut self,
         in_order: InOrder,
@@ -78,7 +83,7 @@ impl Node {
         let (origin, wall_ms) = (word.origin.as_str(), word.wall_ms);
         let name = self.replica.uname(host);
         let meant = self.replica.hosts.get(&host).and_then(|record| record.incarnation);
-        // A word may wait for its turn through many views: meanwhile the host may have come back, and been lost anew.
+        // A confirmation may stay queued through many views. Meanwhile the host may have rejoined and been lost again.
         if word.run.is_some_and(|run| run != meant.unwrap_or(Incarnation(0))) {
             self.log(events::word_too_old(&name, origin));
             return false;
@@ -131,7 +136,7 @@ impl Node {
         true
     }
 
-    /// A human vouches that a host is off and stays off: quorum need not wait for it.
+    /// Applies `proceed-without`: an operator confirms that a host is off and stays off, so quorum need not wait for it.
     pub(super) fn proceed_without_delivered(
         &mut self,
         in_order: InOrder,
@@ -146,12 +151,12 @@ impl Node {
             self.log(events::cannot_go_without(&name, &word.origin));
             return;
         }
-        // What that host may have been told alone, while the others were off, is given up with it: no term that it may
-        // have had there counts more than the next one here.
+        // Changes that the host accepted alone while the others were off are given up. The next term here must outrank any that
+        // it can have.
         self.met_majority = true;
         self.promise(self.store.promised_term() + ABSENT_TERMS_MAXIMUM, position);
         self.planner.raise_term();
-        // The votes of all of them together are not expected any more.
+        // Corosync gets the whole set, and stops expecting the votes of these hosts.
         self.gone_for_good.insert(host);
         self.outputs.push_back(Output::Bus(Transmission::ProceedWithout(self.gone_for_good.clone())));
     }
@@ -170,7 +175,7 @@ impl Node {
             && left_out * 2 > configured.len()
     }
 
-    /// Asks that the cluster goes on without a host; a host that is here is refused.
+    /// Handles a client's `proceed-without` request. It is refused for a host that is in the ring.
     pub(super) fn ask_to_proceed(&mut self, request: u64, name: &str, origin: String) {
         let Some(host) = self.replica.host_by_name(name) else { return self.refuse_host(request, name) };
         let here = self.membership.in_ring(host);
@@ -189,7 +194,7 @@ impl Node {
         );
     }
 
-    /// Takes a human's word that a host is off; a host whose daemon is here is refused.
+    /// Handles a client's confirmation that a host or remote node is off. It is refused if the target answers or is in the ring.
     pub(super) fn ask_to_confirm(&mut self, request: u64, name: &str, origin: String) {
         let Some(host) = self.replica.node_by_name(name) else { return self.refuse_host(request, name) };
         if self.answers(host) {
@@ -216,13 +221,13 @@ impl Node {
         );
     }
 
-    /// The last run of a host's daemon that this member knows, 0 for none.
+    /// Returns the last known incarnation of a host's daemon, or 0 if none is known.
     fn known_run(&self, host: HostId) -> Option<Incarnation> {
         let record = self.replica.hosts.get(&host);
         Some(record.and_then(|record| record.incarnation).unwrap_or(Incarnation(0)))
     }
 
-    /// The fencings on record.
+    /// Replies with the finished and pending fencings of one host, or of all.
     pub(super) fn answer_fence_history(&mut self, request: u64, host: Option<&str>) {
         let known = |name: &str| {
             let fenced = self.replica.fence_history.iter().any(|entry| entry.start.target_uname == name);

@@ -1,4 +1,7 @@
-//! What stays away: daemons that do not come back or do not catch up, orders and fencings that nobody answers.
+//! Timeouts for daemons that do not return or do not synchronise, and for orders and fencings without a result.
+//!
+//! Plans wait for all of these, so one silent host could block recovery for ever. After the timeout the coordinator declares the
+//! host unclean, or the fencing failed. A timeout never counts as evidence that a resource has stopped.
 
 use std::collections::BTreeSet;
 
@@ -11,20 +14,21 @@ use crate::driver::Driver;
 use crate::events;
 use crate::replica::{HostRecord, HostState};
 
-/// An order whose host does not answer is given this long beyond its own time-out, in milliseconds.
+/// Extra time for the result of an order, beyond its own timeout, in milliseconds.
 pub(super) const ANSWER_MARGIN_MS: u64 = 60_000;
-/// A member that fences is given this long beyond the fencing's own time-out, in milliseconds.
+/// Extra time for the result of a fencing, beyond its own timeout, in milliseconds.
 const FENCE_ANSWER_MARGIN_MS: u64 = 30_000;
-/// A member that joins is given this long to catch up, in milliseconds.
+/// Timeout for a joining member to synchronise, in milliseconds.
 const JOINING_MAXIMUM_MS: u64 = 120_000;
 
 impl Node {
-    /// How long a host may stay as it is before it counts as lost, and what it is then lost for.
+    /// Returns how long a host may stay in its state before it becomes unclean, in milliseconds, and the reason to report then.
+    /// `None` means that no timeout applies.
     fn patience_with(&self, host: HostId, record: &HostRecord) -> Option<(u64, &'static str)> {
         match record.state {
-            // It tries again and again, and whoever can mend it is told why.
+            // Its daemon uses another protocol version. It keeps retrying, and the status reports the problem.
             HostState::DaemonLost if self.membership.foreign.contains_key(&host) => None,
-            // It was stopped on purpose, and what runs there is not to be disturbed.
+            // Its daemon was stopped on purpose, and its resources must not be disturbed.
             HostState::DaemonLost if record.status.attributes.contains_key(LEFT_RUNNING) => None,
             HostState::DaemonLost if self.membership.silent.contains(&host) => {
                 Some((self.daemon_restart_timeout_ms(), "its daemon hangs and did not come back"))
@@ -38,8 +42,8 @@ impl Node {
         }
     }
 
-    /// A host that may run anything, and whose daemon is silent. Nothing is planned until it speaks or its time is over; without
-    /// quorum the stops do not wait for that.
+    /// Returns a host that may run anything and whose daemon is silent. Nothing is planned until that daemon reports or times
+    /// out. Without quorum this returns `None`, because stops must not wait.
     pub(super) fn awaited_host(&self) -> Option<&str> {
         let is_awaited = |(host, record): &(&HostId, &HostRecord)| {
             record.outdated
@@ -50,8 +54,9 @@ impl Node {
         Some(&record.uname)
     }
 
-    /// A view begins. Where the same daemons have greeted as before, the time goes on for hosts that all plans wait for: a daemon may
-    /// come and go without a word for ever. A new member gives the others their time again.
+    /// Decides which timeouts carry over into a new view. If the same daemons have sent a hello as before, those of the hosts
+    /// that block all plans keep running, because a daemon may join and leave for ever without a hello. A new member restarts all
+    /// timeouts.
     pub(super) fn resume_waiting(&mut self) {
         let greeted = self.membership.hellos.keys().copied().collect();
         let is_the_same = self.planner.greeted == greeted && self.is_coordinator();
@@ -61,7 +66,7 @@ impl Node {
         self.planner.ready_since = self.planner.ready_since.filter(|_| is_the_same);
     }
 
-    /// A host whose daemon does not come back, or does not catch up, in time is unclean.
+    /// Declares a host unclean if its daemon does not return or synchronise in time.
     pub(super) fn step_lost_daemons(&mut self) {
         let waited: Vec<_> = self
             .replica
@@ -85,7 +90,7 @@ impl Node {
         }
     }
 
-    /// A fencing whose member never tells how it ended has failed.
+    /// Fails a fencing if the member that executes it reports no result in time.
     pub(super) fn step_overdue_fencings(&mut self) {
         let now_ms = self.now.monotonic_ms;
         self.planner.fencings_since.retain(|id, _| self.replica.fencings.contains_key(id));
@@ -111,7 +116,7 @@ impl Node {
         }
     }
 
-    /// When the coordinator must be woken for what stays away.
+    /// Returns the next deadline of a missing daemon or a fencing, on the monotonic clock.
     pub(super) fn overdue_timeout(&self) -> Option<u64> {
         let planner = &self.planner;
         let lost = planner.lost_since.iter().filter(|(host, _)| !planner.declared.contains(*host));
@@ -136,7 +141,8 @@ impl Node {
         let drivers = planner.driver.iter().chain(&planner.earlier);
         let driven: BTreeSet<String> = drivers.flat_map(Driver::in_flight).map(str::to_owned).collect();
         let has_quorum = self.quorate();
-        // Each order has its own time. One that follows a long one, as `migrate_from` does, is not late for that.
+        // Each order is timed separately, so one that follows a long operation, such as `migrate_from`, is not overdue because of
+        // it.
         let (before, now_ms) = (std::mem::take(&mut self.planner.awaiting_since), self.now.monotonic_ms);
         let mut overdue = Vec::new();
         for (&host, record) in

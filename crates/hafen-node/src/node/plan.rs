@@ -1,4 +1,8 @@
-//! The coordinator's part: when to plan, and what.
+//! Decides when the coordinator plans, and makes the plan.
+//!
+//! A plan from an incomplete state would repeat operations, or fence hosts that are about to join. So the coordinator plans only
+//! when quorum is known, the startup wait is over, and its own orders have been delivered. It then adjusts the scheduler's plan,
+//! and hands it to a driver.
 
 use hafen_cib::Cib;
 use hafen_protocol::handover;
@@ -15,13 +19,13 @@ use crate::properties;
 use crate::status_xml::Absences;
 use crate::testing::Mistake;
 
-/// A plan that does the same as the one before is held back, at first this long, in milliseconds.
+/// Base of the pause after a plan that repeats the previous one, in milliseconds. It doubles with each repetition.
 pub(super) const REPEAT_PAUSE_MS: u64 = 1_000;
-/// And at most this long.
+/// Limit of that pause, in milliseconds.
 pub(super) const REPEAT_PAUSE_MAXIMUM_MS: u64 = 30_000;
 
 impl Node {
-    /// The coordinator's next steps.
+    /// Does all coordinator work that is due.
     pub(super) fn step_plan(&mut self) {
         if !self.is_coordinator() || self.quorum.quorate().is_none() {
             return;
@@ -84,8 +88,10 @@ impl Node {
         }
     }
 
-    /// Without quorum no VM is handed over, and nothing begins on a host that has not seen quorum
-    /// since its daemon started: those who have quorum may know it as proven off, and start elsewhere what runs there.
+    /// Returns the reason why a command is forbidden without quorum, or `None` if it is allowed.
+    ///
+    /// No VM is handed over. Nothing starts on a host that has not seen quorum since its daemon started, because the quorate
+    /// partition may have it recorded as proven off, and would start the same resources elsewhere.
     pub(super) fn forbidden_without_quorum(&self, command: &Command) -> Option<String> {
         let Command::Execute(order) = command else { return None };
         if self.quorate() {
@@ -108,7 +114,7 @@ impl Node {
         if order.task == "promote" && !keeps_roles {
             return Some(format!("{} is not promoted without quorum", order.resource));
         }
-        // A host that ran nothing has fed its watchdog, and would be reset only after the others' wait.
+        // A host that ran nothing has kept feeding its watchdog, so it would be reset only after the other hosts' wait has ended.
         let runs_on_host = order.place.is_none() && order.class != "stonith" && !order.is_of_connection();
         if runs_on_host && properties.watchdog_device_timeout_ms > 0 {
             return Some(format!(
@@ -122,7 +128,7 @@ impl Node {
         (!known).then(|| format!("{name} has not seen quorum since its daemon started"))
     }
 
-    /// The operations in flight to plan around, if a plan is due.
+    /// Returns the operations in flight to plan around, or `None` if no plan is due.
     fn plan_is_due(&mut self) -> Option<Vec<Operation>> {
         let now_ms = self.now.monotonic_ms;
         if self.planner.recheck_at.take_if(|at| now_ms >= *at).is_some() && self.planner.cause.is_none() {
@@ -135,7 +141,7 @@ impl Node {
         {
             return None;
         }
-        // The shutdown of all hosts goes by priority, which holds only within a plan.
+        // The shutdown of all hosts follows priorities, which apply only within one plan.
         let may_overlap = self.planner.may_overlap(now_ms) && !(self.stops_all() && self.quorate());
         if self.planner.driver.is_some() && !may_overlap {
             return None;
@@ -150,7 +156,7 @@ impl Node {
         (may_overlap || operations.is_empty() && self.planner.earlier.is_empty()).then_some(operations)
     }
 
-    /// Decides what to do, with all that the node adds to the scheduler's rules. Returns the scheduler's input, too.
+    /// Runs the scheduler, and applies the node's additions to its rules. Also returns the scheduler's input.
     fn make_plan(&mut self, operations: &[Operation]) -> (Cib, Absences, Plan) {
         let (mut cib, absences) = if operations.is_empty() {
             self.planning_input(&self.replica)
@@ -174,7 +180,7 @@ impl Node {
         (cib, absences, plan)
     }
 
-    /// Plans, when there is a reason.
+    /// Makes a plan and starts its driver, if one is due.
     fn step_schedule(&mut self) {
         let Some(operations) = self.plan_is_due() else { return };
         let Some(cause) = self.planner.cause.take() else { return };
@@ -242,12 +248,12 @@ impl Node {
         }
     }
 
-    /// A transition of this host, for the event log.
+    /// Identifies a transition of this host for the event log.
     pub(super) fn transition(&self, number: u64) -> Transition<'_> {
         Transition { number, planned_by: &self.settings.transition_uuid }
     }
 
-    /// When the coordinator must be woken.
+    /// Returns the coordinator's next deadline, on the monotonic clock.
     pub(super) fn plan_timeout(&self) -> Option<u64> {
         if !self.is_coordinator() || self.quorum.quorate().is_none() || self.host_to_announce().is_some() {
             return None;
@@ -259,8 +265,8 @@ impl Node {
             .filter(|_| !planner.started_said && !self.replica.seasoned && !self.awaits_unheard())
             .map(|since| since.saturating_add(self.startup_wait_ms()));
         if !planner.may_plan {
-            // What else is due has to wait. This member may have planned before, without quorum: woken for that, it would do nothing,
-            // and be woken again at once.
+            // Ignore the other deadlines, which may be left from planning without quorum. They cannot be handled yet, and would
+            // cause a busy loop.
             return lost.into_iter().chain(start).min();
         }
         let held_back =

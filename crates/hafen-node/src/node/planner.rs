@@ -1,4 +1,7 @@
-//! What the coordinator has planned, and why it must plan again.
+//! The coordinator's planning state: the current plan, its timers, and the cause of the next plan.
+//!
+//! A plan is valid only for the state from which it was made. An event that it did not foresee aborts it, and a new view or
+//! coordinator discards it. Otherwise the coordinator would keep sending orders for an outdated state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,14 +12,14 @@ use super::fence::{Attempts, OperatorFencing};
 use super::log::Cause;
 use crate::driver::{Driver, Matched, Outcome};
 
-/// Updates of attributes are gathered for so long, in milliseconds, before they are planned for: a plan for each would
-/// keep a large cluster busy with nothing else.
+/// Attribute updates are batched for this long before the next plan, in milliseconds. A plan for each would overload a large
+/// cluster.
 const GATHER_MS: u64 = 50;
 
 /// A plan waits this long for operations in flight to end, in milliseconds. Most do, and a plan for each result would cost too much.
 const OVERLAP_AFTER_MS: u64 = 1_000;
 
-/// What the coordinator is doing. Every member keeps it; only the coordinator plans.
+/// The planning state. Every member keeps one, but only the coordinator plans.
 #[derive(Debug, Default)]
 pub(super) struct Planner {
     pub(super) driver: Option<Driver>,
@@ -32,25 +35,25 @@ pub(super) struct Planner {
     pub(super) disarming: BTreeSet<HostId>,
     /// The remote nodes that have had a session in this view.
     pub(super) connected_in_view: BTreeSet<String>,
-    /// The machines that earlier plans have started, and until when they count as booting.
+    /// The VMs that earlier plans have started, and until when they count as booting.
     pub(super) booting: BTreeMap<String, u64>,
     /// Why a new plan is needed.
     pub(super) cause: Option<Cause>,
     pub(super) transition: u64,
     /// Failed attempts to fence.
     pub(super) attempts: Attempts,
-    /// Fencings that an operator asked for; all members know them, the coordinator does them.
+    /// The fencings that an operator has requested. All members know them, and the coordinator starts them.
     pub(super) operator_fencings: BTreeMap<HostId, OperatorFencing>,
-    /// Since when a host's daemon is gone, or catches up, on the monotonic clock.
+    /// Since when each host's daemon has been missing or joining, on the monotonic clock.
     pub(super) lost_since: BTreeMap<HostId, u64>,
-    /// The members that had greeted when `lost_since` and `ready_since` began.
+    /// The members that had sent a hello when `lost_since` and `ready_since` began.
     pub(super) greeted: BTreeSet<MemberId>,
     pub(super) declared: BTreeSet<HostId>,
-    /// Since when a fencing is under way, and whether its end was said for the member that does it.
+    /// For each pending fencing by ID: since when it is known, and whether the coordinator has already reported it as timed out.
     pub(super) fencings_since: BTreeMap<String, (u64, bool)>,
-    /// Steps of the plan that wait for the end of a fencing that was under way before, by the host that is fenced.
+    /// The transition keys of actions that wait for a fencing that was already running, by the fencing's target.
     pub(super) joined_fencings: BTreeMap<HostId, String>,
-    /// Since when this member could plan, in a cluster that has not planned yet.
+    /// The beginning of the startup wait, on the monotonic clock.
     pub(super) ready_since: Option<u64>,
     /// Whether this member may plan at all.
     pub(super) may_plan: bool,
@@ -58,7 +61,7 @@ pub(super) struct Planner {
     pub(super) awaiting_since: BTreeMap<String, u64>,
     /// The change of the configured hosts that is under way.
     pub(super) hosts: super::hosts::Hosts,
-    /// When waiting values of attributes are to count, by their names.
+    /// The deadlines of dampened attribute values, by attribute name.
     pub(super) dampings: super::attributes::Dampings,
     pub(super) started_said: bool,
     pub(super) term_said: bool,
@@ -68,30 +71,30 @@ pub(super) struct Planner {
     pub(super) recheck_at: Option<u64>,
     pub(super) not_before: u64,
 
-    /// Until when updates of attributes are gathered, where they are the only cause.
+    /// The end of the batching of attribute updates, if they are the only cause of the next plan.
     pub(super) gathers_until: u64,
     pub(super) started_at_ms: u64,
     pub(super) repeats: u32,
     pub(super) last_plan: Vec<String>,
     pub(super) fence_number: u64,
-    /// How many steps of broken migrations were ordered.
+    /// Number of recovery steps that were ordered for broken migrations.
     pub(super) step_number: u64,
     pub(super) handover_pauses: super::handovers::Pauses,
-    /// What was forgotten to be looked for anew, and was not found yet.
+    /// The resources whose history a refresh has erased, and that have not been probed again yet.
     pub(super) refreshing: super::refresh::Refreshing,
     /// The resources that were refreshed so that their host can leave.
     pub(super) refreshed_to_leave: BTreeSet<(HostId, String)>,
-    /// The hosts that were told to look again at a resource.
+    /// The hosts that were asked to probe a resource again, because it may be running twice.
     pub(super) doubles_asked: BTreeSet<(HostId, String)>,
-    /// Hosts that the plan wants fenced and that nothing can fence, and why.
+    /// The hosts that the plan must fence but no device can, with the reason.
     pub(super) unfenceable: BTreeMap<HostId, String>,
-    /// Fencings that this member must not do by itself, and why.
+    /// The hosts that this member must not fence on its own initiative, with the reason.
     pub(super) held_back: BTreeMap<HostId, String>,
     pub(super) warnings: Vec<String>,
 }
 
 impl Planner {
-    /// The plan is void: its view is gone, or its coordinator is another one now.
+    /// Discards the plan, because its view has ended or the coordinator has changed.
     pub(super) fn forget_plan(&mut self) {
         *self = Planner {
             transition: self.transition,
@@ -106,7 +109,7 @@ impl Planner {
         };
     }
 
-    /// The plan is void with its view. Whether the waits for hosts go on is decided when the next one begins.
+    /// Discards the plan of the old view. The timeouts for hosts are kept: `resume_waiting` decides whether they continue.
     pub(super) fn view_changed(&mut self) {
         let waits =
             (std::mem::take(&mut self.lost_since), std::mem::take(&mut self.greeted), self.ready_since);
@@ -114,22 +117,22 @@ impl Planner {
         (self.lost_since, self.greeted, self.ready_since) = waits;
     }
 
-    /// Nothing is planned before that time, on the monotonic clock.
+    /// Delays the next plan until at least that time.
     pub(super) fn hold_back_until(&mut self, monotonic_ms: u64) {
         self.not_before = self.not_before.max(monotonic_ms);
     }
 
-    /// A higher term is to be proposed, whether or not this view has one.
+    /// Requests a higher term, even if this view already has one.
     pub(super) fn raise_term(&mut self) {
         self.term_to_raise = true;
     }
 
-    /// The term's first change is to be made, or made again.
+    /// Makes the coordinator send the change that opens the term, even if it has sent one before.
     pub(super) fn reopen_term(&mut self) {
         self.opening_said = false;
     }
 
-    /// An attribute changed, and others may follow at once.
+    /// Requests a plan for an attribute update, after a short wait for further updates.
     pub(super) fn attributes_changed(&mut self, cause: impl Into<Cause>, now_ms: u64) {
         let gathers_until = if self.cause.is_none() { now_ms + GATHER_MS } else { self.gathers_until };
         self.request_replan(cause);
@@ -151,7 +154,7 @@ impl Planner {
         now_ms >= *self.overlap_at.get_or_insert(now_ms + OVERLAP_AFTER_MS)
     }
 
-    /// More can be done now. The current plan goes on until the next one is made.
+    /// Requests a plan without aborting the current one, which continues until the next is made.
     pub(super) fn plan_again(&mut self, cause: impl Into<Cause>) {
         self.gathers_until = 0;
         self.repeats = 0;
@@ -160,12 +163,12 @@ impl Planner {
         self.join(cause.into());
     }
 
-    /// When the cause that there is may be planned for.
+    /// Returns the earliest time of the next plan, on the monotonic clock.
     pub(super) fn due_ms(&self) -> u64 {
         self.not_before.max(self.gathers_until)
     }
 
-    /// Something happened that the plan does not know of: it is aborted, and `step_schedule` makes the next one when it is due.
+    /// Aborts the current plan after an event that it did not foresee. `step_schedule` makes the next one when it is due.
     pub(super) fn request_replan(&mut self, cause: impl Into<Cause>) {
         let cause = cause.into();
         if let Some(driver) = &mut self.driver {
@@ -174,19 +177,20 @@ impl Planner {
         self.plan_again(cause);
     }
 
-    /// An operation ended. Answers what that is to the plan.
+    /// Passes the result of an operation to the drivers. Returns how it matches their plans.
     pub(super) fn operation_ended(&mut self, result: &OperationResult) -> Matched {
         let ended = |driver: &mut Driver| {
             driver.operation_ended(&result.order.transition_key, result.rc, result.op_status)
         };
-        // The failure of an earlier plan's operation is news to the current one.
+        // The current plan does not expect the failure of an earlier plan's operation.
         if self.earlier.iter_mut().any(|driver| ended(driver) == Matched::AsPlanned) {
             return Matched::AsPlanned;
         }
         self.driver.as_mut().map_or(Matched::Unknown, ended)
     }
 
-    /// A step of the plan failed. The next plan may well be the same: it is held back then, unlike after what came from outside.
+    /// Requests a plan after a failed action. Unlike an external event, this keeps the pause for repeated plans, since the next
+    /// may be the same.
     pub(super) fn step_failed(&mut self, cause: Cause) {
         self.join(cause);
     }
@@ -198,12 +202,12 @@ impl Planner {
         }
     }
 
-    /// A step of the plan that is not an operation ended.
+    /// Passes the outcome of an action that is no operation to the drivers. Returns whether one of them planned it that way.
     pub(super) fn step_ended(&mut self, transition_key: &str, outcome: Outcome) -> bool {
         self.drivers().any(|driver| driver.completed(transition_key, outcome.clone()) == Matched::AsPlanned)
     }
 
-    /// Problems of the configuration that the last plan met.
+    /// The configuration problems that the last plan found.
     pub(super) fn warnings(&self) -> &[String] {
         &self.warnings
     }

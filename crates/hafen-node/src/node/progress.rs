@@ -1,4 +1,4 @@
-//! How far the plan has come that is carried out, and what has failed: for the report of the status.
+//! Reports the progress of the current transition, and the failed operations, for the status.
 
 use hafen_protocol::client::{FailedOperation, TransitionReport, UNDER_WAY_MAXIMUM};
 use hafen_scheduler::{Action, ActionKind, TransitionKey};
@@ -9,7 +9,8 @@ use crate::driver::{Driver, WaitingFor};
 use crate::history;
 
 impl Node {
-    /// The coordinator knows its plan; any other member what it has heard to be ordered.
+    /// Returns the progress of the current transition. The coordinator reports from its plan, other members from the pending
+    /// orders.
     pub(super) fn transition_report(&self) -> Option<TransitionReport> {
         match &self.planner.driver {
             Some(driver) if self.is_coordinator() => {
@@ -52,7 +53,7 @@ impl Node {
         Some(TransitionReport { number: number.unwrap_or(0), under_way, ..TransitionReport::default() })
     }
 
-    /// The failures that are on record, host by host.
+    /// Returns the recorded failures of all hosts and remote nodes, followed by the failed migrations.
     pub(super) fn failed_operations(&self) -> Vec<FailedOperation> {
         let records = self.replica.places().flat_map(|place| {
             place.status.resources.iter().map(move |(id, history)| (place.name, id, history))
@@ -92,7 +93,7 @@ fn of_driver(driver: &Driver) -> TransitionReport {
     }
 }
 
-/// What a step does.
+/// Describes an action for the user.
 pub(super) fn words(action: &Action) -> String {
     let host = action.node.as_ref().map_or("", |node| node.uname.as_str());
     match &action.kind {

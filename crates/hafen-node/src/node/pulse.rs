@@ -1,5 +1,8 @@
-//! Members that hang: each says now and then that it lives, and one of which nothing is heard while another has said
-//! so several times is gone without. The judge is the total order, not a clock: all members find it at the same place.
+//! Detects members that hang.
+//!
+//! A hung daemon stays in the view, and would block every plan that waits for it. So each member broadcasts `Alive` periodically,
+//! and one that stays silent while another sends it three times is dropped. This uses the total order instead of a clock, so all
+//! members drop it at the same position.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,35 +14,35 @@ use super::replicated::InOrder;
 use crate::membership::Phase;
 use crate::testing::Mistake;
 
-/// How often a member says that it lives, in milliseconds.
+/// Interval of a member's `Alive` messages, in milliseconds.
 const ALIVE_EVERY_MS: u64 = 10_000;
-/// A member of which nothing is heard while another one has said so many times that it lives hangs.
+/// A member counts as hung if it stays silent while another one sends more than this many `Alive` messages.
 const ALIVES_MISSED_MAXIMUM: u32 = 2;
 
-/// Who was heard since when.
+/// The heartbeat state of the current view.
 #[derive(Debug, Default)]
 pub(super) struct Pulse {
-    /// When this member says again that it lives, on the monotonic clock.
+    /// The time of this member's next `Alive`, on the monotonic clock.
     say_at: Option<u64>,
-    /// Of each member: how often each other one has said that it lives since it was heard.
+    /// For each member, the number of `Alive` messages that each other member has sent since its last message.
     missed: BTreeMap<HostId, BTreeMap<HostId, u32>>,
 }
 
 impl Pulse {
-    /// A view begins with its greetings; or there is none.
+    /// Restarts the counts for the members of a new view.
     pub(super) fn begin(&mut self, members: BTreeSet<HostId>) {
         self.say_at = None;
         self.missed = members.into_iter().map(|host| (host, BTreeMap::new())).collect();
     }
 
-    /// A member was heard.
+    /// Resets the counts of a member from which a message has arrived.
     pub(super) fn heard(&mut self, host: HostId) {
         if let Some(missed) = self.missed.get_mut(&host) {
             missed.clear();
         }
     }
 
-    /// A member lives: those that hang, at this place of the order.
+    /// Counts a member's `Alive`. Returns the members that count as hung from this position on.
     fn alive(&mut self, host: HostId) -> BTreeSet<HostId> {
         let mut hanging = BTreeSet::new();
         for (&other, missed) in self.missed.iter_mut().filter(|(other, _)| **other != host) {
@@ -55,7 +58,7 @@ impl Pulse {
 }
 
 impl Node {
-    /// Says now and then that this member lives.
+    /// Broadcasts `Alive` when it is due.
     pub(super) fn step_pulse(&mut self) {
         let in_view = matches!(self.membership.phase, Phase::Copying | Phase::Synchronised);
         if !in_view || self.is_alone() {
@@ -70,12 +73,12 @@ impl Node {
         }
     }
 
-    /// When the node must be woken.
+    /// Returns the time of the next `Alive`, on the monotonic clock.
     pub(super) fn pulse_timeout(&self) -> Option<u64> {
         self.pulse.say_at
     }
 
-    /// A member lives, and by that others are known to hang.
+    /// Handles a member's `Alive`, and drops the members that it shows to be hung.
     pub(super) fn alive_delivered(&mut self, in_order: InOrder, from: MemberId, position: u64) {
         let hanging = self.pulse.alive(from.host);
         if hanging.is_empty() || self.makes(Mistake::WaitForTheHanging) {

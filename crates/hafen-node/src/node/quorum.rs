@@ -1,4 +1,8 @@
-//! Quorum: how long a host waits before it acts on its loss, and on its return.
+//! The pauses before a host reacts to the loss or the return of quorum.
+//!
+//! Reacting at once would stop healthy resources for a short network outage, or fence hosts that are about to rejoin. So plans
+//! pause after both events. The pause after a loss is long only if no other host can start this host's resources before a device
+//! has fenced it.
 
 use std::collections::BTreeSet;
 
@@ -13,29 +17,29 @@ use crate::events;
 use crate::membership::Phase;
 use crate::replica::{HostRecord, HostState};
 
-/// A quorum that is lost may be back at once: resources are not stopped before this has passed, in milliseconds.
+/// Pause between the loss of quorum and the stop of resources, in milliseconds. Quorum may return at once.
 const QUORUM_LOST_PAUSE_MS: u64 = 2_000;
 
-/// The same where nothing starts elsewhere before a device has fenced this host: long enough for a switch to take over or to
-/// restart quickly, in milliseconds.
+/// The longer pause that applies if nothing starts elsewhere before a device has fenced this host, in milliseconds. It is long
+/// enough for a switch to fail over or to restart quickly.
 const QUORUM_LOST_PATIENCE_MS: u64 = 15_000;
 
-/// Where quorum was lost longer than this, the network may be coming back, host by host, in milliseconds. The bus itself may take
-/// two seconds to say that there is quorum: of two hosts that shoot each other, none may wait for that.
+/// Minimum length of a quorum loss that counts as a network outage, in milliseconds. After one, hosts may return one by one. The
+/// bus itself may take two seconds to report quorum, and that must not delay either of two hosts that race to fence each other.
 const OUTAGE_MS: u64 = 3_000;
 
 /// Corosync may report a ring that has grown as without quorum until it has counted the new votes. For this long, the ring's hosts
 /// are not fenced for the lack of it, in milliseconds.
 const VOTE_COUNT_MS: u64 = 3_000;
 
-/// How long those who have quorum again wait then for hosts that are still missing, before they fence them, in milliseconds.
+/// Wait for missing hosts between the end of an outage and their fencing, in milliseconds.
 const LATECOMERS_MS: u64 = 5_000;
 
 impl Node {
-    /// Quorum was won or lost in the current view.
+    /// Handles the gain or loss of quorum in the current view.
     pub(super) fn quorum_changed(&mut self) {
         let event = self.log(events::quorum(self.quorate()));
-        // It is told anew of each ring, also where it is as before.
+        // Quorum is reported again for each ring, even if it has not changed.
         let cause = match (self.quorum_lost_at.is_some(), self.quorate()) {
             (false, false) => Cause::of_event("quorum is lost", event),
             (true, true) => Cause::of_event("quorum is back", event),
@@ -46,9 +50,9 @@ impl Node {
         self.planner.request_replan(cause);
     }
 
-    /// When plans may be made again after quorum was lost or has come back.
+    /// Returns the end of the pause after the loss or return of quorum, on the monotonic clock. `None` if there is no pause.
     pub(super) fn quorum_pause_ends(&self) -> Option<u64> {
-        // Where this host's own Corosync has died, no network comes back.
+        // If this host's own Corosync has died, waiting for the network is pointless.
         let patient = self.replica.properties().patient_without_quorum && self.lost.is_none();
         let pause_ms = if patient { QUORUM_LOST_PATIENCE_MS } else { QUORUM_LOST_PAUSE_MS };
         let lost = self.quorum_lost_at.map(|since| since + pause_ms);
@@ -88,7 +92,7 @@ impl Node {
             .max()
     }
 
-    /// When this host stops what it runs because quorum was lost.
+    /// Returns the seconds until this host stops its resources for lack of quorum, if that is pending.
     pub(super) fn stops_in_seconds(&self) -> Option<u64> {
         let stops = matches!(self.replica.properties().no_quorum_policy.as_deref(), None | Some("stop"));
         let waits = |_: &u64| stops && self.quorum_lost_at.is_some() && !self.runs_nothing();
@@ -96,9 +100,11 @@ impl Node {
         Some((at - self.now.monotonic_ms).div_ceil(1_000))
     }
 
-    /// Without quorum, what runs here must stop whatever is on a host that cannot be told anything. A plan would leave a resource alone
-    /// that may have arrived there too, and a group that was migrating would wait for its later members there. So the plan is not told of
-    /// those. It only stops, so it cannot start them either.
+    /// Removes the history that lost hosts have of this partition's resources from the scheduler's input, if there is no quorum.
+    ///
+    /// These resources must stop whatever the state of an unreachable host. With that history, the scheduler would not touch a
+    /// resource that may also have migrated there, and a migrating group would wait for its later members there. Hiding it is
+    /// safe because such a plan only stops resources.
     pub(super) fn free_stops(&self, cib: &mut Cib) {
         if self.quorate()
             || !matches!(
@@ -136,7 +142,7 @@ impl Node {
         hidden.into_iter().for_each(|node| cib.document_mut().remove(node));
     }
 
-    /// What a host without quorum is about to do with what it runs, as the end of a status line.
+    /// Returns the sentence for the status that announces the stop of this host's resources. It is empty if no stop is pending.
     pub(super) fn patience_without_quorum(&self) -> String {
         match self.stops_in_seconds() {
             Some(seconds) => {
@@ -146,7 +152,8 @@ impl Node {
         }
     }
 
-    /// Holds plans back for a pause after quorum was lost. The pause is not longer where the ring forms again and again.
+    /// Records when quorum was lost or has returned, which starts a pause. A ring that forms repeatedly does not extend the
+    /// pause.
     pub(super) fn pause_without_quorum(&mut self) {
         match self.quorum.quorate() {
             Some(false) => {
@@ -162,7 +169,7 @@ impl Node {
         }
     }
 
-    /// What this member knows about absent hosts is as new as the last quorate ring in which it was synchronised.
+    /// Records the last quorate ring in which this member was synchronised. That dates its knowledge of absent hosts.
     pub(super) fn note_quorate_ring(&mut self) {
         if let Some(view) = &self.membership.view
             && self.membership.phase == Phase::Synchronised

@@ -1,7 +1,8 @@
-//! Carries the knowledge that a host is off over a restart of the daemon.
+//! Keeps the knowledge that a host is off across a restart of the daemon.
 //!
-//! A daemon's own memory is the only witness that such a host has started nothing ([`super::witness`]). It is carried over a restart
-//! only if Corosync's ring is still the same: then this host has had quorum all the time, and the other host has not been near.
+//! Only a running daemon can witness that such a host has started nothing ([`super::witness`]), so a restart of the only witness
+//! would otherwise cause another fencing. The knowledge is restored only if Corosync's ring is still the same. Then this host has
+//! had quorum all the time, and the other host has not joined.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,14 +15,14 @@ use super::Node;
 use super::replicated::InOrder;
 use crate::replica::{HostRecord, HostState};
 
-/// The hosts that were off and outside of a ring with quorum.
+/// The hosts that were off, and not in the quorate ring `ring`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostsOff {
     ring: RingId,
     hosts: BTreeMap<HostId, HostRecord>,
     /// Whether the daemon had met a majority of the hosts.
     met_majority: bool,
-    /// The daemon's state. With a failed disk, the next daemon begins with an older one.
+    /// The version of the daemon's state. After a disk failure, the next daemon starts with an older one.
     #[serde(default)]
     version: StateVersion,
     /// The hosts that an operator has given up with `proceed-without`.
@@ -30,7 +31,7 @@ pub struct HostsOff {
 }
 
 impl Node {
-    /// The record for the next daemon.
+    /// Returns the record to store for the next daemon, if there is one.
     pub(super) fn hosts_off(&self) -> Option<HostsOff> {
         let view = self.membership.view.as_ref().filter(|_| self.witnesses_now() && !self.is_alone())?;
         let is_off = |(host, record): &(&HostId, &HostRecord)| {
@@ -55,7 +56,7 @@ impl Node {
         })
     }
 
-    /// Takes over what the previous daemon knew, if this first view is in its ring.
+    /// Restores the previous daemon's record, if the first view has the same ring.
     pub(super) fn recall_hosts_off(&mut self, in_order: InOrder, view: &View) {
         let Some(known) = self.local.hosts_off.take().filter(|known| known.ring == view.ring) else { return };
         for (host, record) in known.hosts {

@@ -1,4 +1,7 @@
-//! Looking again at what runs (`crm_resource --refresh`): its history is forgotten, and it is looked for anew.
+//! Planning during a refresh (`crm_resource --refresh`), which erases a resource's history so that it is probed again.
+//!
+//! Until the probe ends, the scheduler takes the resource for stopped, and would restart everything that depends on it. So the
+//! first plan after a refresh only probes.
 
 use std::collections::BTreeSet;
 
@@ -10,12 +13,12 @@ use crate::driver::probe_of;
 use crate::history;
 use crate::replica::Standing;
 
-/// What was forgotten and not found again yet.
+/// The resources, with their hosts, whose history was erased and that have not been probed again yet.
 pub(super) type Refreshing = BTreeSet<(HostId, String)>;
 
 impl Node {
-    /// Keeps only the probes of a plan that was made while something is looked for anew: to the plan it does not run, and everything that
-    /// depends on it would be stopped and started for that. Where a host must be fenced, or there is no quorum, nothing waits.
+    /// Reduces a plan to its probes if one of them belongs to a refresh. The plan stays complete if it fences a host, or if there
+    /// is no quorum.
     pub(super) fn look_first(&mut self, plan: &mut Plan) {
         let seeks = plan.actions.iter().filter_map(probe_of).any(|(host, resource)| {
             self.planner.refreshing.iter().any(|(on, name)| (*on, name.as_str()) == (host, resource))

@@ -1,4 +1,4 @@
-//! Remote nodes and guest nodes as the status tells them.
+//! Reports remote nodes and guest nodes in the status.
 
 use hafen_protocol::HostId;
 use hafen_protocol::client::{Advice, GapExtent, ProtectionGap, RemoteReport};
@@ -52,7 +52,7 @@ impl Node {
         }
     }
 
-    /// The node that a resource ran on when that was heard last, where nobody knows what runs there now.
+    /// Returns the remote node on which a resource was last seen, if that node's current state is unknown.
     pub(super) fn last_seen_on_remote(&self, resource: &str) -> Option<&str> {
         self.replica.managed_remotes().into_iter().find(|name| {
             let Standing::Doubted(Some(last)) = self.replica.standing(name) else { return false };
@@ -70,7 +70,7 @@ impl Node {
         self.replica.managed_remotes().into_iter().filter(is_lost).collect()
     }
 
-    /// Remote nodes that are lost and cannot be fenced.
+    /// Returns a protection gap for each remote node that is lost and cannot be fenced.
     pub(super) fn unfenced_remotes(&self, advice_list: &mut AdviceList) -> Vec<ProtectionGap> {
         let gap = |name: &str| {
             let trouble = self.fencing_trouble(HostId::of_remote(name))?;
@@ -89,7 +89,7 @@ impl Node {
         self.lost_remotes().into_iter().filter_map(gap).collect()
     }
 
-    /// Members whose release does not know what runs on remote nodes.
+    /// Returns a warning for each member whose release does not track the resources of remote nodes.
     pub(super) fn hosts_without_remotes(&self) -> Vec<String> {
         let older = self.membership.hellos.values().filter(|hello| hello.closed.is_none());
         let line = |uname: &String| {

@@ -1,4 +1,8 @@
-//! What plans do for remote nodes and guest nodes beyond Pacemaker's rules.
+//! Additions to Pacemaker's rules for remote nodes and guest nodes.
+//!
+//! The scheduler takes a disconnected node for empty, although it may still run resources. Starting them elsewhere would run them
+//! twice. So a node in an unknown state is first probed or fenced, in a separate plan. This module also paces reconnection
+//! attempts, and adds the connection data to orders.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,13 +23,13 @@ use crate::properties::Remote;
 use crate::replica::{HostRecord, HostState, Standing};
 use crate::testing::Mistake;
 
-/// The pause before a connection that could not be made is tried again, unless it has a `reconnect_interval`, in milliseconds.
+/// Pause before a failed connection attempt is retried, unless the connection has a `reconnect_interval`, in milliseconds.
 const RECONNECT_PAUSE_MS: u64 = 30_000;
-/// How long a connection to a node that runs nothing is tried, in milliseconds. The next plan waits for that.
+/// Timeout for connecting to a node that runs nothing, in milliseconds. The next plan waits for the attempt.
 const RECONNECT_TIMEOUT_MS: u64 = 2_000;
-/// How long a guest is called without quorum until it counts as silent, in milliseconds. The stop of its VM waits for that.
+/// Timeout for reaching a guest node without quorum, in milliseconds. The stop of its VM waits for the attempt.
 const GUEST_CALL_WITHOUT_QUORUM_MS: u64 = 10_000;
-/// A node that may run something is fenced when so many hosts have failed to connect to it.
+/// Number of hosts that must fail to connect before a node that may run resources is fenced.
 const HOSTS_THAT_TRY: usize = 2;
 
 /// The resource and the task of an action.
@@ -34,7 +38,7 @@ fn operation(action: &Action) -> Option<(&str, &str)> {
     Some((&resource.id, task))
 }
 
-/// The node that an action switches off.
+/// Returns the node that an action fences. Unfencing does not count.
 fn fenced(action: &Action) -> Option<&str> {
     let ActionKind::Fence { target, action } = &action.kind else { return None };
     (*action != FenceAction::On).then_some(&target.uname)
@@ -45,13 +49,13 @@ fn starts(plan: &Plan, resource: &str) -> bool {
 }
 
 impl Node {
-    /// Whether nobody knows what runs on a node. A guest runs nothing without its machine.
+    /// Whether it is unknown what a remote node runs. A guest node runs nothing while its VM or container is off.
     pub(super) fn is_doubted(&self, name: &str) -> bool {
         matches!(self.replica.standing(name), Standing::Doubted(_))
             && self.replica.machine_of(name).is_none_or(|machine| self.replica.may_be_active_here(machine))
     }
 
-    /// How long the connection to a remote node is not tried yet, in milliseconds.
+    /// Returns the time until the next connection attempt to a remote node, in milliseconds. `None` if there is no pause.
     fn reconnect_in_ms(&self, name: &str) -> Option<u64> {
         let connection = &self.replica.properties().remotes.get(name)?.connection;
         let members = || self.replica.hosts.iter().filter(|(_, record)| record.state == HostState::Member);
@@ -80,8 +84,8 @@ impl Node {
         names.filter(|name| self.reconnect_in_ms(name).is_some())
     }
 
-    /// A node that may run anything is asked, or switched off, in a plan of its own: to this plan nothing runs there. And no connection is
-    /// made to a node that is about to be fenced.
+    /// Reduces a plan to the probing or fencing of nodes in an unknown state, because the rest of it assumes that they run
+    /// nothing. Also orders the start of a connection after the fencing of its node.
     pub(super) fn ask_remotes_first(&self, plan: &mut Plan) {
         let managed = self.replica.managed_remotes();
         if managed.is_empty() {
@@ -103,7 +107,7 @@ impl Node {
         if plan.stops_all && !self.may_hand_over() {
             self.stop_around_silent_nodes(plan, &managed);
         }
-        // A connection that waits for a failing fencing ends no doubt.
+        // A connection that waits for a failing fencing cannot reveal the node's state.
         let is_stuck = |name: &str| {
             fencings.iter().any(|(fenced, _)| fenced == name)
                 && self.complete_claims_of_remote(name).is_some()
@@ -203,7 +207,7 @@ impl Node {
         }
     }
 
-    /// Whether an action helps to know what runs on a node where that is not known.
+    /// Whether an action helps to determine what a node in an unknown state runs.
     fn ends_doubt(&self, action: &Action) -> bool {
         let Some((resource, task)) = operation(action) else { return false };
         let is_probe = probe_of(action).is_some();
@@ -221,7 +225,7 @@ impl Node {
         }
     }
 
-    /// Adds to an order how its node is called. An error says why it cannot be carried out.
+    /// Adds the connection data of a remote node to an order. Fails if the node is not connected, or has not joined.
     pub(super) fn complete_for_remote(&self, order: &mut Execute, plan: &Plan) -> Result<(), String> {
         let replica =
             self.replica.properties().replicas.iter().find(|replica| replica.container == order.resource);
@@ -265,14 +269,16 @@ impl Node {
         Ok(())
     }
 
-    /// The link to the remote node that runs a container. It is empty where a host does: the connection is on that host, too.
+    /// Returns the link to the remote node that runs a container. It is empty if a host runs the container, because the
+    /// connection is then on that host too.
     fn link_to_runner(&self, container: &str) -> Link {
         let mut remotes = self.replica.hosts.values().flat_map(|record| record.status.remotes.values());
         let runner = remotes.find(|remote| remote.status.claims.may_run(container));
         runner.map(|remote| remote.link.clone()).unwrap_or_default()
     }
 
-    /// Without a session of this host the order gets no link, and its agent finds the connection stopped.
+    /// Adds the link of this host's session to an order. Without a session the order gets no link, and its agent reports the
+    /// connection as stopped.
     fn continue_session(&self, name: &str, order: &mut Execute, plan: &Plan) {
         let Some(status) = self.replica.hosts.get(&order.host).map(|record| &record.status) else { return };
         let Some(remote) = status.remotes.get(name) else { return };
@@ -290,14 +296,14 @@ impl Node {
         }
     }
 
-    /// A machine that is told to start runs nothing yet.
+    /// Marks a guest node as empty when the start of its VM or container is ordered.
     pub(super) fn machine_ordered(&mut self, in_order: InOrder, order: &Execute) {
         if order.task == "start" {
             self.guest_is_off(in_order, order, order.ordered_at * 1000);
         }
     }
 
-    /// What a result that is on record says of a remote node.
+    /// Updates the state of a remote node from a recorded result.
     pub(super) fn remote_result_delivered(
         &mut self,
         in_order: InOrder,
@@ -317,7 +323,7 @@ impl Node {
             self.local.mark_dirty();
         } else if let Some(name) = order.place.as_ref().filter(|_| result.op_status == STATUS_NOT_CONNECTED) {
             self.note_connected(name);
-            // The connection has failed with it: the node is fenced, or its machine restarted.
+            // The connection counts as failed too, so the node is fenced, or its VM or container is restarted.
             if let Some(record) = self.replica.change(in_order).hosts.get_mut(&host) {
                 history::record_asserted_failure(
                     &mut record.status,
@@ -332,7 +338,8 @@ impl Node {
         }
     }
 
-    /// The stop that ends a live migration leaves the guest running, also where its target is lost.
+    /// Marks a guest node as empty if its VM or container runs nowhere. The stop that ends a live migration leaves the guest
+    /// running, even if the target is lost.
     fn guest_is_off(&mut self, in_order: InOrder, order: &Execute, wall_ms: u64) {
         let machine = &order.resource;
         let guest = self.replica.guest_in(machine).filter(|_| self.replica.is_machine_off(machine, order));

@@ -1,5 +1,7 @@
-//! The guard of the replicated state. Anything may read it. To change it takes an [`InOrder`], and only this module makes one:
-//! for what the bus delivers. The few changes that a member makes by itself are named here.
+//! Guards the replicated state against changes outside the total order.
+//!
+//! A change that only one member makes would let the replicas diverge. So any code may read the state, but a change needs an
+//! [`InOrder`], which only this module creates, for deliveries of the bus. The few local exceptions are methods of this module.
 
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -13,11 +15,11 @@ use super::Node;
 use crate::events;
 use crate::replica::{Follow, Replica};
 
-/// Shows that a view or a message of the total order is being applied, or a copy that was taken at a place of that order.
+/// A token which proves that a view, an ordered message, or a state copy from a position in that order is being applied.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct InOrder(());
 
-/// A member's replica.
+/// A member's replica, with write access restricted.
 #[derive(Debug)]
 pub(super) struct Replicated(Replica);
 
@@ -38,17 +40,18 @@ impl Replicated {
         &mut self.0
     }
 
-    /// The status of this member's own host, for what it has to add or take back before it greets with it.
+    /// Returns the status of this member's own host, so that it can add or withdraw orders before its next hello.
     pub(super) fn own_status(&mut self, host: HostId) -> Option<&mut HostStatus> {
         self.0.hosts.get_mut(&host).map(|record| &mut record.status)
     }
 
-    /// The bus is lost: the others go on, and what they are told is not heard here.
+    /// Marks all host records as outdated after the loss of the bus. The other members continue, and this one misses their
+    /// orders.
     pub(super) fn fall_behind(&mut self) {
         self.0.hosts.values_mut().for_each(|record| record.outdated = true);
     }
 
-    /// The first hosts of a member that has none, and is in no view.
+    /// Sets the initial host list of a member that has none and is in no view.
     pub(super) fn begin_with(&mut self, hosts: &BTreeMap<HostId, String>, cib: Cib) {
         self.0.begin_with(hosts, cib);
     }
@@ -94,7 +97,7 @@ impl Node {
         }
     }
 
-    /// A host without its bus orders its own messages.
+    /// Installs the local view of a host without a bus, which orders its own messages.
     pub(super) fn own_view_begins(&mut self, view: View) {
         self.view_changed(InOrder(()), view);
     }

@@ -1,4 +1,4 @@
-//! The state of the cluster, as clients are told it.
+//! Builds the status report for clients.
 
 use hafen_cib::{Cib, Element};
 use hafen_protocol::HostId;
@@ -24,7 +24,7 @@ impl Node {
         let waiting_for = self.waiting_for(&mut advice_list);
         let hosts = self.replica.hosts.iter();
         let hosts = hosts.map(|(id, record)| self.host_report(*id, record)).collect();
-        // Every member knows these; the other problems that a plan meets are known to the coordinator alone.
+        // Every member can compute these gaps. Only the coordinator knows the other problems that a plan finds.
         let live = self.live_cib();
         let mut gaps = self.unfenced_hosts(&mut advice_list);
         gaps.extend(protection(&live, self.now.epoch_seconds()).into_iter().map(to_report));
@@ -55,7 +55,7 @@ impl Node {
         }
     }
 
-    /// What the report advises, without the rest of it.
+    /// Returns only the advice of the status report.
     pub fn advice(&self) -> Vec<Advice> {
         let mut advice_list = AdviceList::default();
         self.waiting_for(&mut advice_list);
@@ -108,7 +108,7 @@ impl Node {
         Some(text)
     }
 
-    /// A host whose resources are unaccounted for, where that keeps others from being started.
+    /// Returns an unclean host, if it blocks the start of resources.
     fn lost_host(&self) -> Option<&str> {
         let lost = |record: &&HostRecord| matches!(record.state, HostState::Unclean { .. });
         let record = self.replica.hosts.values().find(lost);
@@ -231,7 +231,7 @@ impl Node {
         configured.chain(implied).collect()
     }
 
-    /// The hosts that may run anything without this one knowing: without quorum, those that it does not see.
+    /// Returns the hosts that may run anything unknown to this one: those that it does not see while it has no quorum.
     fn unseen_hosts(&self) -> Vec<&str> {
         let is_unseen = |record: &&HostRecord| {
             matches!(record.state, HostState::Unseen | HostState::Unclean { .. }) && !self.quorate()
@@ -274,7 +274,7 @@ impl Node {
                         && (!self.fencing_enabled() || self.failing_everywhere().contains(id.as_str()));
                     let why = because(&record.exit_reason);
                     let text = format!("{} ended with {} on {}{why}", record.task, record.rc, record.on_node);
-                    // What was done says more than what a probe found, as where an agent is not installed.
+                    // Prefer a failed action to a failed probe, such as one whose agent is not installed.
                     let is_probe = record.task == "monitor" && record.interval_ms == 0;
                     failed = failed.max(Some((!is_probe, record.last_rc_change, text)));
                 }
@@ -292,7 +292,7 @@ impl Node {
             Some("stop") => "stopping",
             Some(task) if task.starts_with("migrate_") => "migrating",
             _ if is_unsettled => "migrating",
-            // Nobody knows what a failed stop left behind, and nobody may find out by fencing.
+            // The state after a failed stop is unknown, and fencing may not be used to resolve it.
             _ if blocked => "blocked",
             _ if lost_node.is_some() => UNKNOWN,
             _ if !unseen.is_empty() && hosts.iter().all(|host| unseen.contains(&host.as_str())) => UNKNOWN,
@@ -361,7 +361,7 @@ impl Node {
         lines
     }
 
-    /// What is wrong with the members themselves.
+    /// Returns the warnings about quorum, disks, hosts and their releases.
     fn member_warnings(&self, advice_list: &mut AdviceList) -> Vec<String> {
         let mut lines = Vec::new();
         if self.membership.phase == Phase::Synchronised
@@ -386,12 +386,12 @@ impl Node {
     }
 }
 
-/// A reason as the end of a sentence, where there is one.
+/// Formats a reason as the suffix of a message. It is empty if the reason is.
 pub(super) fn because(reason: &str) -> String {
     if reason.is_empty() { String::new() } else { format!(": {reason}") }
 }
 
-/// A gap as clients are told it.
+/// Converts a protection gap to the type for clients.
 fn to_report(gap: Gap) -> ProtectionGap {
     let extent = match gap.extent {
         Extent::Part => GapExtent::Part,

@@ -1,4 +1,5 @@
-//! What clients ask: reads are answered from the replica, what concerns all travels in the total order.
+//! Handles the requests of clients. Reads are answered from the replica, and requests that affect all members are broadcast in
+//! the total order.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -14,10 +15,10 @@ use crate::history;
 use crate::membership::Phase;
 use crate::replica::HostState;
 
-/// Requests that wait at one time.
+/// Limit of queued requests.
 pub(super) const REQUESTS_MAXIMUM: usize = 1024;
 
-/// What concerns all members, and travels in the total order.
+/// A request that affects all members, and is broadcast in the total order.
 #[derive(Debug, Clone)]
 pub(super) enum ClusterRequest {
     Operator(Operator),
@@ -31,35 +32,35 @@ pub(super) struct Requests {
     pub(super) changes: BTreeMap<u64, ChangeRequest>,
     awaiting_settled: Vec<u64>,
     awaiting_leave: Vec<u64>,
-    /// What was asked of the coordinator and did not come back in the total order yet; one is said at a time.
+    /// The cluster requests that have not been delivered yet. They are broadcast one at a time.
     asked: VecDeque<(u64, ClusterRequest)>,
     asked_said: bool,
     leave_said: bool,
-    /// The place in the view of the last change that was applied.
+    /// The position in the view of the last applied configuration change.
     pub(super) applied_at: Option<u64>,
-    /// The place in the view of the last thing that no plan knew of; what is settled before it is not settled.
+    /// The position in the view of the last event that needs a plan. A `Settled` for an earlier position does not count.
     disturbed_at: u64,
     settled: bool,
 }
 
 impl Requests {
-    /// Something happened at a position: what was settled is not any more.
+    /// Records that an event at this position has left the cluster unsettled.
     pub(super) fn unsettled(&mut self, position: u64) {
         self.disturbed_at = position;
         self.settled = false;
     }
 
-    /// As `unsettled`, for what a plan itself does.
+    /// Like `unsettled`, for the actions of a plan itself.
     pub(super) fn unsettled_quietly(&mut self, position: u64) {
         self.unsettled(position);
     }
 
-    /// The coordinator found nothing to do at a position.
+    /// Records that the coordinator found nothing to do at this position.
     pub(super) fn settled(&mut self, position: u64) {
         self.settled = position >= self.disturbed_at;
     }
 
-    /// A change of the configuration was applied at a position.
+    /// Records that a configuration change was applied at this position.
     pub(super) fn applied_at(&mut self, position: u64) {
         self.applied_at = Some(position);
     }
@@ -71,7 +72,7 @@ impl Requests {
 }
 
 impl Node {
-    /// A client asks.
+    /// Handles a client's request.
     pub(super) fn client_asks(&mut self, request: u64, body: Request) {
         match body {
             Request::Status => {
@@ -94,7 +95,7 @@ impl Node {
             }
             Request::Fail { resource, host } => self.ask_to_fail(request, resource, &host),
             Request::Shutdown => self.ask_to_leave(request),
-            // It would wait for ever: nothing is planned here.
+            // The request would wait for ever, because this host makes no plans.
             Request::Fence { .. } if !self.quorate() && !self.local.may_fence() => {
                 let message =
                     format!("{} has had no quorum since it booted: it may fence nobody", self.identity.uname);
@@ -167,7 +168,7 @@ impl Node {
         self.reply(request, Reply::Host { name, id, cluster });
     }
 
-    /// The client of a request is gone; what it asked for goes on.
+    /// Stops waiting on behalf of a client that has disconnected. Its request is not cancelled.
     pub(super) fn client_gone(&mut self, request: u64) {
         self.requests.awaiting_settled.retain(|&waiting| waiting != request);
         self.requests.awaiting_leave.retain(|&waiting| waiting != request);
@@ -195,7 +196,7 @@ impl Node {
         self.requests.asked.push_back((request, asked));
     }
 
-    /// Says what is asked, one at a time, again in each view until it comes back in the total order.
+    /// Broadcasts the oldest queued request. It is sent again in each view until it is delivered.
     fn broadcast_requests(&mut self) {
         if self.requests.asked_said || self.membership.phase != Phase::Synchronised {
             return;
@@ -217,7 +218,8 @@ impl Node {
         self.requests.asked_said = self.multicast(&Message::Operator(operator));
     }
 
-    /// What was asked came back: all who are here know it, and the client is told. A value that waits (dampening) may count later.
+    /// Replies to the oldest queued request, which has been delivered to all present members. A dampened attribute may take
+    /// effect later.
     pub(super) fn reply_when_delivered(&mut self) {
         self.requests.asked_said = false;
         if let Some((request, asked)) = self.requests.asked.pop_front() {
@@ -240,7 +242,8 @@ impl Node {
         );
     }
 
-    /// A failure is recorded only where the host knows the resource: else nothing of it could have failed there.
+    /// Handles a request to mark a resource as failed. It is refused unless the host has a history for the resource, since
+    /// otherwise nothing could have failed there.
     fn ask_to_fail(&mut self, request: u64, resource: String, host: &str) {
         let Some(id) = self.replica.node_by_name(host) else { return self.refuse_host(request, host) };
         let record = self.replica.place(id);
@@ -262,7 +265,7 @@ impl Node {
             None => None,
         };
         let known = self.replica.places().any(|place| place.status.resources.contains_key(resource));
-        // An instance of a clone goes by its number while nothing is known of it.
+        // A clone instance without a history is accepted if the name before its number is configured.
         let number = |(_, instance): &(&str, &str)| instance.parse::<u32>().is_ok();
         let base = resource.rsplit_once(':').filter(number).map_or(resource, |(base, _)| base);
         if !known && self.replica.cib().document().by_id(base).is_none() {
@@ -275,9 +278,9 @@ impl Node {
         );
     }
 
-    /// What forgets the failures and the history of a resource (where only failures are meant, the history goes as far as
-    /// there are such: with it the cluster would know of the failure still). A host that is not a member keeps its history: it is
-    /// all that is known of what runs there.
+    /// Returns the messages that clear the fail counts and the history of a resource. With `failures`, a history is erased only
+    /// if it has such a failure, which would otherwise still count. A host that is no member keeps its history, the only record
+    /// of what runs there.
     fn clean_up_messages(
         &self,
         resource: &str,
@@ -328,13 +331,13 @@ impl Node {
             self.requests.awaiting_leave.retain(|&waiting| waiting != request);
             return self.refuse_detached(request);
         }
-        // There is nobody to be told, and nothing to be moved away.
+        // There is no member to notify, and no resource to move.
         self.left();
         let reason = "nothing runs here, and the cluster's messaging is away".to_string();
         self.outputs.push_back(Output::Exit { reason });
     }
 
-    /// Says that this host wants to leave, in each view until it is on record.
+    /// Broadcasts this host's `shutdown` attribute, again in each view until it is recorded.
     fn say_leave(&mut self) {
         let host = self.me().host;
         let on_record = self
@@ -350,7 +353,7 @@ impl Node {
             return;
         }
         if self.has_not_begun() {
-            // Nobody plans here, and there is nothing to be moved away.
+            // This host makes no plans, and has no resource to move.
             return self.shutdown_ordered(host);
         }
         let since = self.now.epoch_seconds().to_string();
@@ -359,14 +362,15 @@ impl Node {
             self.multicast(&Message::Attributes { host, values, transition_key: None });
     }
 
-    /// This host has left in good order.
+    /// Replies to the shutdown requests, once this host has left cleanly.
     pub(super) fn left(&mut self) {
         for request in std::mem::take(&mut self.requests.awaiting_leave) {
             self.reply(request, Reply::Done { note: None });
         }
     }
 
-    /// Positions belong to a view; what was not delivered in the old one never will be.
+    /// Resets the requests for a new view. Positions are valid only within a view, and undelivered messages of the old one are
+    /// lost.
     pub(super) fn requests_view_changed(&mut self) {
         self.change_queue = ChangeQueue::default();
         self.requests.disturbed_at = 0;
@@ -398,7 +402,7 @@ impl Node {
         }
     }
 
-    /// When the oldest change's patience ends.
+    /// Returns the earliest deadline of a pending change.
     pub(super) fn requests_timeout(&self) -> Option<u64> {
         self.requests.changes.values().map(|change| change.deadline_ms).min()
     }

@@ -1,7 +1,7 @@
-//! Starts a resource again that has failed on all hosts that may run it.
+//! Retries a resource that has failed on all hosts that may run it.
 //!
-//! By Pacemaker's rules it would stay down until a cleanup. With the meta attribute `retry-pause`, the coordinator clears its fail
-//! counts after a pause that doubles each time. Every member keeps the times, so a new coordinator goes on with them.
+//! By Pacemaker's rules it would stay down until a cleanup. With the meta attribute `retry-pause`, the coordinator clears its
+//! fail counts after a pause that doubles each time. Every member keeps the timers, so a new coordinator continues them.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -14,21 +14,21 @@ use crate::membership::Phase;
 use crate::replica::{HostState, Replica};
 use crate::{events, history};
 
-/// The pause grows up to this, in milliseconds.
+/// Limit up to which the pause doubles, in milliseconds.
 const PAUSE_MAXIMUM_MS: u64 = 300_000;
-/// Failures are forgotten when the resource has run this long since, in milliseconds.
+/// Fail counts are cleared once the resource has been healthy for this long, in milliseconds.
 const FORGET_AFTER_MS: u64 = 3_600_000;
 /// The pause before a retry that is due but had to wait is checked again, in milliseconds.
 const RECHECK_MS: u64 = 5_000;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 enum State {
-    /// It has fail counts, and no host may be running it.
+    /// The resource has fail counts, and runs on no host.
     Down,
-    /// It has fail counts, and is being stopped or started.
+    /// The resource has fail counts, and is being stopped or started.
     Recovering,
     Healthy,
-    /// It has no fail counts, and does not run yet.
+    /// The resource has no fail counts, and does not run yet.
     #[default]
     Cleared,
 }
@@ -48,14 +48,14 @@ impl Retry {
         if state == self.state {
             return;
         }
-        // The moment between the tries on two hosts is no pause.
+        // The short gap between the attempts on two hosts does not count as a pause.
         if self.state == State::Down && now_ms.saturating_sub(self.since_ms) >= self.pause_ms / 2 {
             self.pause_ms = self.pause_ms.saturating_mul(2).min(PAUSE_MAXIMUM_MS);
         }
         (self.state, self.since_ms, self.not_before_ms) = (state, now_ms, 0);
     }
 
-    /// When the fail counts are cleared.
+    /// Returns when the fail counts are to be cleared, on the monotonic clock.
     fn due_ms(&self) -> Option<u64> {
         let wait_ms = match self.state {
             State::Down => self.pause_ms,
@@ -139,7 +139,7 @@ impl Node {
             true
         });
         for (id, state, sites) in due {
-            // A start that only waits for its turn must not be sent back to the first host.
+            // A start that is only queued must not be sent back to the first host.
             let is_planned = self.planner.driver.as_ref().is_some_and(|driver| driver.has_open("start", &id));
             if self.is_coordinator() && self.may_hand_over() && !is_planned {
                 let why = if state == State::Down {
@@ -166,8 +166,8 @@ impl Node {
         counts
     }
 
-    /// Clears the old failures of each healthy resource for which a plan finds no host. A retry would do that, too, but only after
-    /// the stop. Returns whether there were any: their delivery then brings the next plan.
+    /// Clears the old failures of each healthy resource for which a plan finds no host. A retry would do that too, but only after
+    /// the stop. Returns whether any were cleared. The delivery of that update then triggers the next plan.
     pub(super) fn clear_failures_that_stop(&mut self, plan: &Plan) -> bool {
         if !self.may_hand_over() || self.stops_all() {
             return false;

@@ -7,7 +7,7 @@ use hafen_scheduler::{ActionKind, Plan};
 use super::Node;
 
 impl Node {
-    /// Removes the waits on each host that has room for all that it runs now, together with all that the plan brings.
+    /// Removes the waits for stops on each host that has capacity for its current resources plus all that the plan adds.
     pub(super) fn skip_waits_for_room(&self, plan: &mut Plan) {
         let roomy = plan.actions.iter().enumerate().filter_map(|(index, action)| {
             let ActionKind::Pseudo { operation_key, .. } = &action.kind else { return None };
@@ -19,7 +19,7 @@ impl Node {
         }
     }
 
-    /// Returns `None` if an amount is not known.
+    /// Whether a host has capacity for its current resources plus those that the plan adds. `None` if an amount is unknown.
     fn has_room(&self, host: &str, plan: &Plan) -> Option<bool> {
         let cib = self.replica.cib();
         let claims = &self.replica.place(self.replica.node_by_name(host)?)?.status.claims;

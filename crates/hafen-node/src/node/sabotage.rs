@@ -1,4 +1,4 @@
-//! Wrong plans and lost history, which the ownership ledger must make harmless. Only a build with the feature `mistakes` has them.
+//! Corrupts plans and history, to test that the ownership ledger makes this harmless. Only built with the feature `mistakes`.
 
 use hafen_scheduler::{ActionKind, Plan};
 
@@ -7,7 +7,7 @@ use super::replicated::InOrder;
 use crate::fence_devices::random_of;
 use crate::testing::Mistake;
 
-/// One in so many messages erases a history.
+/// On average, one in this many messages erases a history.
 const ERASE_EVERY: u64 = 40;
 
 fn pick(random: u64, count: usize) -> Option<usize> {
@@ -43,7 +43,7 @@ impl Node {
         Some(())
     }
 
-    /// Erases a history, on all members alike.
+    /// Erases a random history, the same one on all members.
     pub(super) fn sabotage_history(&mut self, in_order: InOrder, position: u64) -> Option<()> {
         let random = |stream: &str| random_of(stream, position);
         if !self.makes(Mistake::EraseHistory) || random("when") % ERASE_EVERY != 0 {

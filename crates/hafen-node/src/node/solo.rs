@@ -1,5 +1,8 @@
-//! A host without its bus: after a pause it forms a view of its own, without quorum, and does there what
-//! `no-quorum-policy` says. Its messages come back to itself; nothing of that view ever reaches the bus.
+//! Handles the loss of the bus.
+//!
+//! A host without its bus gets no views, so it would keep its resources running whatever `no-quorum-policy` demands. After a
+//! pause it therefore forms a local view without quorum, in which the usual code applies the policy. Its messages are looped
+//! back, and no frame of that view ever reaches the bus.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -9,29 +12,29 @@ use super::Node;
 use crate::events;
 use crate::membership::Phase;
 
-/// How long a bus that was lost may stay away before this host acts as one without quorum, in milliseconds.
+/// Time between the loss of the bus and the local view without quorum, in milliseconds.
 pub(super) const BUS_LOST_PAUSE_MS: u64 = 2_000;
 
-/// The bus, while it is lost.
+/// The state of a host that has lost its bus.
 #[derive(Debug)]
 pub(super) struct LostBus {
-    /// What was lost, by name.
+    /// A description of the failure.
     pub(super) reason: String,
-    /// When this host goes on alone, on the monotonic clock.
+    /// The time at which this host forms its local view, on the monotonic clock.
     alone_at: u64,
-    /// Whether it does.
+    /// Whether it has formed that view.
     pub(super) alone: bool,
-    /// Frames on their way to this host itself.
+    /// The frames to loop back to this host.
     frames: VecDeque<Vec<u8>>,
 }
 
 impl Node {
-    /// Whether this host is alone with itself, because its bus is lost.
+    /// Whether this host is in a local view, because its bus is lost.
     pub(super) fn is_alone(&self) -> bool {
         self.lost.as_ref().is_some_and(|lost| lost.alone)
     }
 
-    /// The bus is gone; no view is known until it is back.
+    /// Handles the loss of the bus, and leaves the current view.
     pub(super) fn bus_lost(&mut self, reason: &str) {
         if let Some(lost) = &mut self.lost {
             if lost.reason != reason {
@@ -58,7 +61,7 @@ impl Node {
         self.requests_view_changed();
     }
 
-    /// A host that runs something goes on alone when its bus stays away; one that runs nothing just waits.
+    /// Forms the local view once the pause is over. A host that runs nothing only waits for its bus.
     pub(super) fn step_alone(&mut self) {
         let due =
             self.lost.as_ref().is_some_and(|lost| !lost.alone && self.now.monotonic_ms >= lost.alone_at);
@@ -73,7 +76,7 @@ impl Node {
         lost.alone = true;
         let reason = lost.reason.clone();
         self.alone_views += 1;
-        // No host has the number 0: this is never a view of the bus.
+        // No host has the ID 0, so this cannot be mistaken for a view of the bus.
         let ring = RingId { sequence: 0, representative: HostId(0) };
         let view = View {
             ring,
@@ -87,7 +90,7 @@ impl Node {
         self.quorum_changed();
     }
 
-    /// What was said alone comes back.
+    /// Delivers the messages that this host has sent in its local view.
     pub(super) fn hear_oneself(&mut self) {
         let frames = self.lost.as_mut().map(|lost| std::mem::take(&mut lost.frames)).unwrap_or_default();
         for bytes in frames {
@@ -96,7 +99,7 @@ impl Node {
         }
     }
 
-    /// Takes a frame that would go to the bus. False: there is a bus.
+    /// Queues an outgoing frame for loopback. Returns `false` if this host is not in a local view.
     pub(super) fn keep_to_oneself(&mut self, frame: &[u8]) -> bool {
         match self.lost.as_mut().filter(|lost| lost.alone) {
             Some(lost) => {
@@ -107,7 +110,7 @@ impl Node {
         }
     }
 
-    /// When the node must be woken.
+    /// Returns the time of the next loopback or of the local view, on the monotonic clock.
     pub(super) fn alone_timeout(&self) -> Option<u64> {
         let lost = self.lost.as_ref()?;
         if !lost.frames.is_empty() {

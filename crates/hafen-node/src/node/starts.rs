@@ -1,4 +1,4 @@
-//! A host on which nothing may be started: a transient attribute tells all of it, and why.
+//! Publishes that this host's executor refuses all starts, and why, in a transient attribute.
 
 use std::collections::BTreeMap;
 
@@ -10,33 +10,33 @@ use crate::history;
 use crate::membership::Phase;
 use crate::replica::{HostRecord, HostState};
 
-/// The attribute. Pacemaker's tools show none that begins so.
+/// The attribute that holds the reason. Pacemaker's tools hide names that begin with `#`.
 const ATTRIBUTE: &str = "#starts-refused";
 
-/// What this host's executor says.
+/// The executor's last report on whether it accepts starts.
 #[derive(Debug, Default)]
 pub(super) struct Starts {
-    /// Why it starts nothing, if so; nothing: it has not spoken yet.
+    /// The reason why it refuses starts. `Some(None)` if it accepts them, and `None` before its first report.
     refused: Option<Option<String>>,
-    /// Whether that was said in this view.
+    /// Whether that report was broadcast in this view.
     said: bool,
 }
 
 impl Starts {
-    /// What was said in the old view may be lost.
+    /// Allows another broadcast, because that of the old view may be lost.
     pub(super) fn view_changed(&mut self) {
         self.said = false;
     }
 }
 
-/// Why nothing may be started on a host.
+/// Returns the reason why a member refuses all starts, if it does.
 pub(super) fn refusal(record: &HostRecord) -> Option<&str> {
     let attribute = record.status.attributes.get(ATTRIBUTE).map(String::as_str);
     attribute.filter(|_| record.state == HostState::Member)
 }
 
 impl Node {
-    /// The executor says whether resources may be started here.
+    /// Handles the executor's report on whether it accepts starts.
     pub(super) fn starts_told(&mut self, refused: Option<String>) {
         match &refused {
             None if self.own_refusal().is_none() => {}
@@ -51,7 +51,7 @@ impl Node {
         self.replica.hosts.get(&self.me().host)?.status.attributes.get(ATTRIBUTE)
     }
 
-    /// Resources whose start failed here only because nothing may be started.
+    /// Returns the resources whose start failed here only because this host refuses all starts.
     pub fn resources_refused_here(&self) -> Vec<String> {
         let Some(reason) = self.own_refusal() else { return Vec::new() };
         let histories = self.replica.hosts.get(&self.me().host).map(|record| &record.status.resources);
@@ -62,7 +62,7 @@ impl Node {
         resources.map(|(resource, _)| resource.clone()).collect()
     }
 
-    /// Tells the others what has changed.
+    /// Broadcasts the attribute if it differs from the executor's report.
     pub(super) fn step_starts(&mut self) {
         let Some(refused) = &self.starts.refused else { return };
         let host = self.me().host;
@@ -77,7 +77,7 @@ impl Node {
         self.starts.said = self.multicast(&Message::Attributes { host, values, transition_key: None });
     }
 
-    /// For the status: hosts that start nothing.
+    /// Returns a status warning for each host that refuses starts.
     pub(super) fn refusing_hosts(&self) -> Vec<String> {
         let told =
             |record: &HostRecord| Some(format!("{} starts nothing: {}", record.uname, refusal(record)?));

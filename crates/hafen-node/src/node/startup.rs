@@ -25,7 +25,8 @@ impl Node {
         waits && self.runs_nothing()
     }
 
-    /// The properties `dc-deadtime` and `host-boot-timeout` can lengthen the daemon's own setting.
+    /// Returns how long a starting cluster waits for its hosts. `dc-deadtime` and `host-boot-timeout` can lengthen the daemon's
+    /// own setting.
     pub(super) fn startup_wait_ms(&self) -> u64 {
         let cib = self.replica.cib();
         let asked =
@@ -34,20 +35,22 @@ impl Node {
         self.settings.startup_wait_ms.max(asked).max(clean)
     }
 
-    /// A cluster that starts waits for its hosts, so that it does not fence those that are a little late.
+    /// Whether the coordinator may plan. A starting cluster first waits for its hosts, so that it does not fence those that are a
+    /// little late.
     pub(super) fn ready_to_plan(&mut self) -> bool {
         if self.replica.seasoned {
             return true;
         }
         if self.local.is_removed() {
-            // With others that were removed it may have the old majority, and would fence those who went on.
+            // Together with other removed hosts it may have the old majority, and would fence the hosts that remain in the
+            // cluster.
             self.planner.ready_since = None;
             return self.local.was_seasoned();
         }
         let without_quorum = self.replica.properties().ignores_quorum();
         if !self.quorate() && !without_quorum {
-            // The wait begins with quorum. A daemon that was started again in a cluster that had planned obeys
-            // no-quorum-policy at once. So does one that has just booted and coordinates a member that runs something.
+            // The wait begins with quorum. A daemon that was restarted in a running cluster applies `no-quorum-policy` at once.
+            // So does a freshly booted coordinator, if a member may run something.
             self.planner.ready_since = None;
             let mut members = self.replica.hosts.values().filter(|record| record.state == HostState::Member);
             return self.local.was_seasoned()

@@ -1,4 +1,8 @@
-//! Carrying a plan out: each step becomes a message of the total order, and its end comes back in one.
+//! Executes a plan.
+//!
+//! Each action is broadcast in the total order, and so is its result, so all members know what is in flight. The state may have
+//! changed since the plan was made, so each action is checked again before it is sent. Otherwise a host could be fenced twice, or
+//! a resource started without quorum.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,11 +19,11 @@ use crate::testing::Mistake;
 use crate::{events, history};
 
 impl Node {
-    /// Hands the plan's next steps to those who do them.
+    /// Sends the actions of the current plan that are ready, and ends the plan when it is finished.
     pub(super) fn step_driver(&mut self) {
         let Some(mut driver) = self.planner.driver.take() else { return };
         if !self.drive(&mut driver) {
-            // Its other operations may take minutes.
+            // Request the next plan at once, because the other operations of an aborted one may take minutes.
             if let Some(why) = driver.aborted().filter(|_| self.planner.cause.is_none()) {
                 self.planner.cause = Some(why.into());
             }
@@ -36,11 +40,11 @@ impl Node {
             self.planner.cause = None;
         }
         if driver.has_run_agents() && self.planner.repeats == 0 {
-            // The pause after a failed fencing does not hold for what follows from this plan's progress.
+            // The pause after a failed fencing must not delay what follows from this plan's progress.
             self.planner.not_before = 0;
         }
         if self.planner.started_at_ms == self.now.monotonic_ms {
-            // It ended in the instant in which it began: nothing else would wake the coordinator.
+            // The plan ended in the instant in which it began, so nothing else would wake the coordinator.
             self.planner.hold_back_until(self.now.monotonic_ms + REPEAT_PAUSE_MS);
         }
     }
@@ -52,7 +56,7 @@ impl Node {
         self.planner.earlier = earlier;
     }
 
-    /// Makes way for the next plan. The current one only finishes what it has begun.
+    /// Retires the current plan, so that the next can be made. It only finishes what it has begun.
     pub(super) fn retire_driver(&mut self) {
         let Some(mut driver) = self.planner.driver.take() else { return };
         driver.retire(self.planner.cause.as_ref().map_or("", |cause| &cause.text));
@@ -60,7 +64,8 @@ impl Node {
         self.planner.earlier.extend(Some(driver).filter(|driver| !driver.is_finished()));
     }
 
-    /// Begins all steps that can begin. Returns whether nothing more will come of the plan.
+    /// Sends all actions that are ready. Returns whether the plan is finished, or aborted with nothing left that is worth waiting
+    /// for.
     fn drive(&mut self, driver: &mut Driver) -> bool {
         driver.set_loads(self.loads());
         for key in driver.handle_timeout(self.now) {
@@ -88,8 +93,8 @@ impl Node {
         self.log_plan_ended(event, causes)
     }
 
-    /// Whether the next plan goes ahead of an action: of a call to a node that does not answer, and without quorum of a fencing and of
-    /// the stop of that node's connection.
+    /// Whether the next plan need not wait for an action. That applies to operations on a remote node that does not answer.
+    /// Without quorum it also applies to fencings, and to the stop of such a node's connection.
     pub(super) fn need_not_end(&self, action: &Action) -> bool {
         match (&action.kind, &action.node) {
             (ActionKind::Fence { .. }, _) => !self.quorate(),
@@ -104,10 +109,10 @@ impl Node {
         }
     }
 
-    /// Carries out one step. False: the bus has no room, and the plan ends here.
+    /// Executes one command. Returns `false`, and aborts the plan, if the bus is congested.
     fn fire(&mut self, driver: &mut Driver, command: Command) -> bool {
         if self.is_left_alone(&command) {
-            // Nothing is ended or forgotten on a host that cannot answer; the next plan asks again.
+            // Do not cancel or erase anything on a host that cannot answer. The next plan tries again.
             driver.completed(command.transition_key(), Outcome::Done);
             return true;
         }
@@ -115,8 +120,8 @@ impl Node {
             && self.is_proven_down(*target)
             && *action != FenceAction::On
         {
-            // A record elsewhere still speaks of this host (half of a migration, say): nothing runs there any more, and to
-            // fence it again would only disturb its next start.
+            // Another host's record still refers to this host, such as one half of a migration. Nothing runs there, and another
+            // fencing would only disturb its next boot.
             driver.completed(transition_key, Outcome::Done);
             return true;
         }
@@ -152,7 +157,7 @@ impl Node {
                     Ok(()) => self.multicast(&Message::Execute(order)),
                     Err(why) => {
                         driver.completed(&order.transition_key, Outcome::Failed(why));
-                        // The plan takes the connection for started, and the next one would, too.
+                        // The plan takes the connection for started. Erase its history, or the next plan would do the same.
                         let host = order.host;
                         order.place.is_none_or(|resource| {
                             self.multicast(&Message::Forget {
@@ -172,7 +177,7 @@ impl Node {
                 true
             }
             Command::Fence { target, action, transition_key, .. } => {
-                // A host that cannot be fenced keeps nobody from what has nothing to do with it.
+                // A host that cannot be fenced must not block unrelated actions.
                 if let Err(why) = self.fence_by_plan(target, action, Some(transition_key.clone())) {
                     // The next attempt does not wait for the end of this plan.
                     if !driver.is_only(&transition_key) && self.planner.not_before > self.now.monotonic_ms {
@@ -217,8 +222,8 @@ impl Node {
                 .is_some_and(|name| matches!(self.replica.standing(name), Standing::Empty(..)))
     }
 
-    /// Whether a step would end a recurring operation on a host that is no member at the coordinator's state, or change the record of a
-    /// remote node that has none.
+    /// Whether a command must be skipped: it would cancel or erase operations on a host that is joining or has no daemon, or
+    /// change the status of a remote node that has none.
     fn is_left_alone(&self, command: &Command) -> bool {
         let state = |host: &HostId| self.replica.place(*host).map(|place| place.state);
         match command {
@@ -240,7 +245,7 @@ impl Node {
         let prefixes = [format!("fail-count-{resource}#"), format!("last-failure-{resource}#")];
         let its = |name: &&String| prefixes.iter().any(|prefix| name.starts_with(prefix.as_str()));
         let mut names: BTreeSet<String> = record.status.attributes.keys().filter(its).cloned().collect();
-        // A failure that was not counted, as of a probe, goes with the count that it would have.
+        // Also name the fail count of a failure that was not counted, such as a probe's, so that the failure is cleared with it.
         let failure =
             record.status.resources.get(resource).and_then(|history| history::last_failure(history));
         names.extend(

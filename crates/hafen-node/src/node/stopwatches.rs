@@ -23,17 +23,17 @@ use crate::status_xml;
 /// The scheduler gets a failure's recorded time if that is this close to the true one, in seconds.
 const CLOCK_TOLERANCE_S: u64 = 10;
 
-/// A record's host or remote node, and its wall clock time in milliseconds.
+/// Identifies a record: its host or remote node, and its wall clock time in milliseconds.
 type Timestamp = (HostId, u64);
 
 #[derive(Debug, Clone, Copy)]
 struct Stopwatch {
     seen_ms: u64,
-    /// The record's age at that time.
+    /// The record's age when it was first seen.
     age_ms: u64,
 }
 
-/// When this member first saw each, in milliseconds.
+/// The times at which this member first saw each record, in milliseconds on the monotonic clock.
 #[derive(Debug, Default)]
 pub(super) struct Stopwatches {
     drains: BTreeMap<HostId, u64>,
@@ -42,7 +42,7 @@ pub(super) struct Stopwatches {
     timestamps: BTreeMap<Timestamp, Stopwatch>,
     /// The view and the position at which `timestamps` was updated.
     updated: Option<(ViewId, u64)>,
-    /// The latest fencing of each host, by its ID.
+    /// The ID and the start time of each host's pending fencing.
     fencings: BTreeMap<HostId, (String, u64)>,
     /// The beginning of each host's latest successful fencing.
     proofs: BTreeMap<HostId, u64>,
@@ -144,7 +144,8 @@ impl Node {
         }
     }
 
-    /// Nothing that ran on a host before this many milliseconds has survived. It is 0 while the host is proven off.
+    /// Returns the time since a host's last successful fencing began, or 0 while the host is proven off. Nothing that ran there
+    /// before that time has survived.
     pub(super) fn fenced_ms_ago(&self, host: HostId) -> Option<u64> {
         match self.replica.hosts.get(&host)?.state {
             HostState::Down { proof: Some(proof) } if proof > ProofLevel::None => Some(0),

@@ -1,7 +1,7 @@
-//! A host that cannot be fenced blocks only what it may be running, and what depends on that.
+//! A host that cannot be fenced blocks only the resources that it may be running, and their dependents.
 //!
-//! A lost host could have started something new only as part of a majority. So its claims are complete if more than half of the hosts
-//! are here, and their daemons have had quorum in no ring since the one that they shared with it.
+//! A lost host could have started something new only as part of a majority. So its claims are complete if more than half of the
+//! hosts are here, and their daemons have had quorum in no ring since the one that they shared with it.
 //!
 //! A remote node acts only on a host's call. Its claims are complete if it was connected in the current view of such a majority.
 
@@ -86,8 +86,8 @@ impl Node {
             && lost.all(|record| record.has_complete_claims() && is_witnessed(record))
     }
 
-    /// Lets the starts that a host cannot be in the way of go ahead of its fencing, if that has failed or is `waiting`.
-    /// Returns those fencings.
+    /// Lets actions that a host does not block go ahead of its fencing, if that has failed or is in `waiting`. Returns the IDs of
+    /// those fencings.
     pub(super) fn bypass_stuck_fencings(
         &self,
         plan: &mut Plan,
@@ -124,7 +124,7 @@ impl Node {
                 || self.fencing_held_back(*host, "off").is_some()
                 || self.choose_fencing(&self.replica.uname(*host), "off").is_err()
         };
-        // The scheduler also fences hosts that have no daemon yet, or none any more.
+        // The scheduler also fences hosts that are still joining, or have lost their daemon.
         let is_online = |record: &HostRecord| {
             matches!(record.state, HostState::Member | HostState::Joining | HostState::DaemonLost)
         };

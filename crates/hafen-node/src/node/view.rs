@@ -1,4 +1,8 @@
-//! Views: who is here, whose state counts, and how the others come to it.
+//! View changes: hellos, and the transfer of the state to members that lag behind.
+//!
+//! Members may enter a view with different states, and would then reach different verdicts on the same order. So each sends a
+//! hello, the best state is elected, and lagging members get a copy as of the last hello. They queue later messages until the
+//! copy arrives. A member that cannot complete these steps leaves, because it would block the others.
 
 use hafen_cib::{Cib, FEATURE_SET};
 use hafen_protocol::client::Advice;
@@ -18,17 +22,18 @@ use crate::membership::{Phase, Waiting};
 use crate::replica::{HostState, Shared};
 use crate::testing::Mistake;
 
-/// A member whose executor does not answer holds up all others: after this it leaves, in milliseconds.
+/// Timeout for the executor's answer, which a member needs for its hello, in milliseconds. The member then leaves, because it
+/// blocks all others.
 const GREETING_MAXIMUM_MS: u64 = 15_000;
 
-/// A member whose copy does not come waits for one that hangs: after this it begins anew, in milliseconds. The others give
-/// it more time than that.
+/// Timeout for the state copy, whose sender may hang, in milliseconds. The daemon then restarts. The other members wait longer
+/// for it.
 const COPY_MAXIMUM_MS: u64 = 60_000;
 
-/// The same where it has no quorum, and resources to stop.
+/// Timeout for the state copy if this host has no quorum and has resources to stop, in milliseconds.
 const COPY_WITHOUT_QUORUM_MAXIMUM_MS: u64 = 15_000;
 
-/// What a full copy carries.
+/// The content of a full state copy.
 #[derive(Debug, Serialize, Deserialize)]
 struct CopyPayload {
     cib: String,
@@ -38,7 +43,7 @@ struct CopyPayload {
 }
 
 impl Node {
-    /// A view was delivered: what it says by itself, then greet its members.
+    /// Applies a new view to the state, and sends this member's hello.
     pub(super) fn view_changed(&mut self, in_order: InOrder, view: View) {
         self.transport.view_changed(&view);
         self.quorum.view_changed(&view);
@@ -64,7 +69,7 @@ impl Node {
         self.note_new_hosts(&view);
         self.membership.enter(view);
         self.greet_by = Some(self.now.monotonic_ms + GREETING_MAXIMUM_MS);
-        // Quorum may have been told before its view.
+        // The bus may have reported quorum before the view.
         self.pause_without_quorum();
         self.disk.view_changed();
         self.local.view_changed();
@@ -73,8 +78,8 @@ impl Node {
         self.greet_if_ready();
     }
 
-    /// Orders that waited here for the coordinator's copy, which does not come any more: others may have begun them. Whoever
-    /// stays says so itself.
+    /// Records the orders that were queued for a state copy which the end of the view has cancelled. Other hosts may have begun
+    /// them. A host that stays in the cluster reports its real state in its hello.
     fn keep_unheard_orders(&mut self, in_order: InOrder) {
         let me = self.me().host;
         for waiting in std::mem::take(&mut self.membership.waiting) {
@@ -91,7 +96,8 @@ impl Node {
         }
     }
 
-    /// The members that a view leaves out, where this one is the first of those that stay.
+    /// Returns the members that are missing from a new view. The list is empty unless this is the remaining member with the
+    /// lowest ID, so that each loss causes one alert.
     fn lost_from(&self, view: &View) -> Vec<HostId> {
         let members = || {
             let records = self.replica.hosts.iter();
@@ -104,7 +110,7 @@ impl Node {
         members().filter(|host| !view.members.contains_key(host)).collect()
     }
 
-    /// What the old view's end cut short, for those who read the story.
+    /// Logs which phase the end of the old view has interrupted, if any.
     fn note_interruption(&mut self) {
         let kind = match self.membership.phase {
             Phase::Greeting => "view-change-during-join",
@@ -117,8 +123,8 @@ impl Node {
         self.log(events::view_interrupted(kind));
     }
 
-    /// A member that cannot greet leaves, since all others wait for it. One whose copy does not come may be the only one that
-    /// is left beside a daemon that hangs.
+    /// Enforces the timeouts of a view change. A member that cannot send its hello leaves, since all others wait for it. So does
+    /// one whose state copy does not arrive, since the only other member may be a hung daemon.
     pub(super) fn step_greeting(&mut self) {
         self.step_waiting_for_greetings();
         if self.membership.phase != Phase::Copying {
@@ -147,12 +153,12 @@ impl Node {
         if must_stop { COPY_WITHOUT_QUORUM_MAXIMUM_MS } else { COPY_MAXIMUM_MS }
     }
 
-    /// When a member whose copy does not come begins anew, on the monotonic clock.
+    /// Returns the deadline for the state copy, on the monotonic clock.
     pub(super) fn copy_timeout(&self) -> Option<u64> {
         self.copying_since.map(|since| since + self.copy_patience_ms())
     }
 
-    /// Greets once per view, as soon as it is known what runs here.
+    /// Sends the hello once per view, as soon as the executor has reported what runs here.
     pub(super) fn greet_if_ready(&mut self) {
         let me = self.me();
         if self.membership.phase != Phase::Greeting || !self.local.take_greeting() {
@@ -160,7 +166,7 @@ impl Node {
         }
         let mut status =
             self.replica.hosts.get(&me.host).map(|record| record.status.clone()).unwrap_or_default();
-        // As Pacemaker's controller does: tools tell which versions a cluster mixes.
+        // Pacemaker's controller sets this too. Tools use it to show which versions a cluster mixes.
         status.attributes.insert("#feature-set".to_string(), FEATURE_SET.to_string());
         let hello = Hello {
             protocol: PROTOCOL_VERSION,
@@ -189,7 +195,7 @@ impl Node {
         self.multicast(&Message::Hello(Box::new(hello)));
     }
 
-    /// A message of the total order. Those of other views are nobody's concern any more.
+    /// Handles a message of the total order. Messages of other views are dropped.
     pub(super) fn delivered(&mut self, in_order: InOrder, from: MemberId, envelope: Envelope) {
         let Some(view) = &self.membership.view else { return };
         if envelope.view != view.id() || !view.contains(from) {
@@ -201,7 +207,7 @@ impl Node {
         }
         let position = self.membership.position;
         match (self.membership.phase, envelope.message) {
-            // Who is silent there is known when what was said before has been applied.
+            // Queue it unfiltered. Whether its sender counts as hung is known only after the earlier messages have been applied.
             (Phase::Copying, message) => {
                 self.membership.waiting.push(Waiting { position, from, message });
             }
@@ -222,7 +228,7 @@ impl Node {
         }
     }
 
-    /// Sends a full copy to each member that needs one. The place in the order is right after the last greeting.
+    /// Sends a full state copy to each member that needs one. Its position in the order is right after the last hello.
     pub(super) fn send_copies(&mut self, view: &View) {
         let here = self.membership.present();
         let is_behind = |member: &MemberId| {
@@ -250,8 +256,8 @@ impl Node {
         }
     }
 
-    /// Keeps this member's configuration in a file where the coordinator's replaces it and it may hold something that
-    /// the coordinator's does not.
+    /// Saves this member's configuration to a file if it loses the merge, and may have changes that the winner lacks. Returns a
+    /// text for the log then.
     pub(super) fn keep_what_loses(&mut self, base: MemberId) -> Option<String> {
         let best = self.membership.hellos.get(&base)?;
         let mine = self.replica.version();
@@ -272,7 +278,7 @@ impl Node {
         Some(format!("this host's configuration {version} loses the merge; {kept}"))
     }
 
-    /// A message to this member alone.
+    /// Handles a message that was sent to this member alone, outside the total order.
     pub(super) fn streamed(&mut self, in_order: InOrder, from: MemberId, message: StreamMessage) {
         let StreamMessage::Copy(copy) = message;
         if self.membership.view.as_ref().map(View::id) != Some(copy.view) {
@@ -285,7 +291,7 @@ impl Node {
         }
     }
 
-    /// The coordinator's copy is here: take it over, then catch up with what was ordered since.
+    /// Installs the coordinator's state copy, then applies the messages that were ordered after it.
     pub(super) fn copy_arrived(&mut self, in_order: InOrder, from: MemberId, copy: StateCopy) {
         let (cib, payload) = match read_copy(&copy.payload) {
             Ok(parsed) => parsed,
@@ -296,7 +302,8 @@ impl Node {
         };
         let promised = self.store.promised_term();
         self.store.install_copy(&cib, payload.lineage, promised, &payload.shared.configured);
-        // Who was with a running cluster obeys `no-quorum-policy`, though the copy is of a daemon that has only begun.
+        // A host that was in a running cluster keeps applying `no-quorum-policy`, even if the copy is from a daemon that has just
+        // started.
         self.local.remember_season(self.replica.seasoned);
         self.replica.change(in_order).install(cib, payload.lineage, payload.shared);
         self.complete = true;
@@ -313,7 +320,7 @@ impl Node {
         self.multicast(&Message::Synchronised);
     }
 
-    /// This member is at the coordinator's state, at this place of the order.
+    /// Completes the view change, once this member has the coordinator's state as of `position`.
     pub(super) fn became_synchronised(&mut self, in_order: InOrder, position: u64) {
         self.replica.change(in_order).hear(&self.membership.present());
         self.replica.change(in_order).end_unreported_migrations();
@@ -346,7 +353,7 @@ impl Node {
         self.configured_here() * 2 > self.replica.configured.len()
     }
 
-    /// Why the configuration cannot be changed while a host is away that may know more than those that are here.
+    /// Returns a warning if the configuration is read-only because an absent host may have a newer one.
     pub(super) fn majority_warning(&self, advice_list: &mut AdviceList) -> Option<String> {
         let waits = self.membership.phase == Phase::Synchronised && !self.membership.term_open;
         if !waits || !self.quorate() {
@@ -374,7 +381,8 @@ impl Node {
         ))
     }
 
-    /// Why fewer than half of the hosts cannot change the configuration, although the others are off.
+    /// Returns a warning if the configuration is read-only because fewer than half of the hosts are present, although the others
+    /// are off.
     fn minority_warning(&self, advice_list: &mut AdviceList) -> Option<String> {
         let is_minority = self.configured_here() * 2 < self.replica.configured.len();
         let names: Vec<&str> = self.hosts_that_may_return().map(|(_, uname)| uname.as_str()).collect();
@@ -386,7 +394,7 @@ impl Node {
         ))
     }
 
-    /// The replicas were found to differ: stop applying, and come back by a full copy.
+    /// Leaves the cluster and exits, because the replicas differ. The next daemon rejoins with a full state copy.
     pub(super) fn diverged(&mut self, text: &str) {
         self.complete = false;
         self.log(events::diverged(text));
@@ -395,7 +403,7 @@ impl Node {
         self.membership.detach();
     }
 
-    /// A member has caught up.
+    /// Handles a member's report that it has the coordinator's state.
     pub(super) fn member_synchronised(&mut self, in_order: InOrder, from: MemberId) {
         self.membership.synchronised.insert(from.host);
         if let Some(record) = self.replica.change(in_order).hosts.get_mut(&from.host)
@@ -415,7 +423,7 @@ impl Node {
     }
 }
 
-/// A copy as it was sent: its configuration has the digest that its sender gave it.
+/// Parses a state copy, and verifies the digest of its configuration.
 fn read_copy(text: &str) -> Result<(Cib, CopyPayload), String> {
     let payload: CopyPayload = serde_json::from_str(text).map_err(|error| error.to_string())?;
     let mut cib = Cib::parse(&payload.cib).map_err(|error| error.to_string())?;

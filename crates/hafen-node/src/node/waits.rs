@@ -37,7 +37,7 @@ impl Node {
         let mut busy = BTreeMap::new();
         for order in orders {
             let unit = dependencies.unit(&order.resource);
-            // One instance of a clone holds up only its own host, unless a role changes.
+            // One instance of a clone blocks only its own host, unless a role changes.
             let holds_all =
                 !dependencies.has_instances(unit) || matches!(order.task.as_str(), "promote" | "demote");
             if busy.insert(unit, order).is_none() && holds_all {
@@ -103,7 +103,7 @@ impl Node {
         }
     }
 
-    /// The first step of a plan that is under way, or else the limit that holds the next one.
+    /// Describes the first running action of a plan, or else the limit that delays the next one.
     fn step_wait(driver: &Driver) -> Option<String> {
         let waits = driver.explain_waiting().into_iter().filter_map(|step| {
             let limit = match step.reason {

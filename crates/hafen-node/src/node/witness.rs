@@ -1,16 +1,18 @@
-//! Who can tell that an absent host is still off.
+//! Decides whether this daemon is a witness, which can confirm that an absent host is still off. Without a witness, the host is
+//! fenced again before anything starts.
 //!
-//! A host that was off may have come back in another part of the cluster. That part starts nothing before it has fenced those who had quorum
-//! before it. So a daemon that has had quorum, and still runs, is a witness: nothing has started without it. One that only got a copy of the
-//! state while there was no quorum is none, because the others may take its host for off.
+//! A host that was off may have rejoined another partition. That partition starts nothing before it has fenced the hosts that had
+//! quorum before it. So a daemon that has had quorum, and still runs, is a witness: nothing has started without it. One that only
+//! got a copy of the state while there was no quorum is not, because the others may consider its host off.
 //!
-//! The same holds for one that joins a part without a majority of the daemons, until that part has fenced its lost hosts. A quorum device
-//! can vote for two parts in turn, and tells neither of the other. Each would fence only the hosts that it knows to be on.
+//! Nor is a daemon that joins a partition without a majority of the daemons, until that partition has fenced its lost hosts. A
+//! quorum device can vote for two partitions in turn, without either learning of the other. Each would fence only the hosts that
+//! it knows to be on.
 //!
-//! Likewise only a witness knows that a host which is new in Corosync's list has run nothing yet.
+//! Likewise, only a witness knows that a host which is new in Corosync's list has run nothing yet.
 //!
-//! With `no-quorum-policy=ignore` a minority acts too, so a daemon without quorum stays a witness, until it meets a host that has had a later
-//! quorum. It knows that a new host has run nothing only if it has had quorum itself.
+//! With `no-quorum-policy=ignore` a minority acts too, so a daemon without quorum stays a witness until it meets a host that has
+//! had a later quorum. It knows that a new host has run nothing only if it has had quorum itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,14 +25,14 @@ use crate::events::Loss;
 use crate::membership::Phase;
 use crate::replica::HostState;
 
-/// What this run of the daemon has seen itself.
+/// The evidence about absent hosts that this daemon has gathered since it started.
 #[derive(Debug, Default)]
 pub(super) struct Witness {
-    /// When it had quorum last, on the monotonic clock.
+    /// The last time at which it had quorum, on the monotonic clock.
     quorate_at: Option<u64>,
-    /// Hosts of which it heard an operator say that they are off, and that it has not met since.
+    /// The hosts that an operator has confirmed to be off, and that have not been in a view since.
     pub(super) confirmed_off: BTreeSet<HostId>,
-    /// Hosts that came into Corosync's list while this daemon was no witness, and of which its state says nothing.
+    /// The hosts that entered Corosync's list while this daemon was no witness, and that have no record in its state.
     unknown: BTreeMap<HostId, String>,
 }
 
@@ -41,14 +43,14 @@ impl Witness {
 }
 
 impl Node {
-    /// Notes that there was quorum until now. Called before anything that may end it.
+    /// Records the current time if this daemon has quorum as a witness. Called before anything that may end quorum.
     pub(super) fn note_quorum_until_now(&mut self) {
         if self.witnesses_now() {
             self.witness.had_quorum_at(self.now.monotonic_ms);
         }
     }
 
-    /// Whether no other part of the cluster can start anything now without fencing this host.
+    /// Whether no other partition can currently start anything without fencing this host.
     pub(super) fn witnesses_now(&self) -> bool {
         let none_is_lost = || self.replica.lost_hosts().next().is_none() && self.unknown_host().is_none();
         let is_known = || self.is_witness() || self.majority_is_here() || none_is_lost();
@@ -65,7 +67,8 @@ impl Node {
             .collect()
     }
 
-    /// Corosync has a new list of hosts. Another part of the cluster may have had it earlier.
+    /// Marks the hosts that are new in Corosync's list as unknown, unless this daemon has had quorum. Another partition may have
+    /// had the list earlier.
     pub(super) fn doubt_new_hosts(&mut self, listed: &BTreeMap<HostId, String>) {
         self.witness.unknown.retain(|host, _| listed.contains_key(host));
         if !self.replica.properties().fencing_enabled || self.has_had_quorum() {
@@ -79,8 +82,9 @@ impl Node {
         self.witness.unknown.extend(new.collect::<Vec<_>>());
     }
 
-    /// A view has begun. A majority with a member that has had quorum knows of every host that has joined. Where a
-    /// minority can act, that member must also have begun to plan: its own doubts were announced before.
+    /// Clears the unknown hosts that a new view accounts for. A majority with a member that has had quorum knows every host that
+    /// has joined. If a minority can act, that member must also have begun to plan, because it announces its own unknown hosts
+    /// before that.
     pub(super) fn drop_settled_doubts(&mut self) {
         let others = self.membership.hellos.iter().filter(|(member, _)| **member != self.me());
         let minority_acts = self.replica.properties().ignores_quorum();
@@ -101,7 +105,8 @@ impl Node {
         unknown.map(|(&host, uname)| (host, uname.as_str()))
     }
 
-    /// The daemons of a new view are not off. Those that nobody witnessed to be off until now may run anything.
+    /// Handles hosts that were off and have a daemon in the new view. Those without a witness until now may run anything, and are
+    /// marked as outdated.
     pub(super) fn meet_hosts_that_were_off(&mut self, in_order: InOrder, view: &View) {
         let still_off = self.still_off();
         for (host, record) in
@@ -117,17 +122,18 @@ impl Node {
         !properties.fencing_enabled || properties.ignores_quorum() || self.has_had_quorum()
     }
 
-    /// Whether this daemon has had quorum, and no other part can have gone on without fencing its host since.
+    /// Whether this daemon has had quorum, and no other partition can have continued since without fencing its host.
     fn has_had_quorum(&self) -> bool {
         let properties = self.replica.properties();
-        // A watchdog does not reset a host that runs nothing: after its time the others go on, and this daemon lives. Half of it leaves room
-        // for noticing the loss later than they do.
+        // A watchdog does not reset a host that runs nothing, so after the timeout the others continue while this daemon still
+        // runs. Half of the timeout allows for noticing the loss later than they do.
         let by_watchdog = u64::try_from(properties.watchdog_timeout_ms).ok().filter(|ms| *ms > 0);
         let is_recent = |at: u64| by_watchdog.is_none_or(|ms| self.now.monotonic_ms < at + ms / 2);
         self.witness.quorate_at.is_some_and(is_recent)
     }
 
-    /// A view begins: a host that no member knows to be still off counts as not seen, and is fenced before anything starts.
+    /// Marks each host that was off as unseen, unless a member of the new view knows that it is still off. Such a host is fenced
+    /// before anything starts.
     pub(super) fn doubt_hosts_without_witness(&mut self, in_order: InOrder) {
         for host in self.replica.change(in_order).forget_unwitnessed(&self.membership.hellos) {
             let name = self.replica.uname(host);

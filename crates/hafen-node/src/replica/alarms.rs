@@ -1,8 +1,7 @@
-//! Resources that were found running on several hosts at once: noted where what the hosts say first shows it, and kept until
-//! somebody acknowledges it.
+//! Alarms for resources that were found running on several hosts at once.
 //!
-//! Alarms are no part of a copy: every member takes the same ones from the greetings of a view, whatever release its
-//! coordinator is of.
+//! An alarm is raised as soon as the hosts' reports show the overlap, and stays until an operator acknowledges it. Alarms are not
+//! part of a state copy. Every member takes the same ones from the hellos of a view, whatever the coordinator's release.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,21 +14,21 @@ use super::copies::{CopyReport, Since, promoted_since, running_since};
 use super::{HostRecord, HostState, Replica};
 use crate::history;
 
-/// So many alarms are kept; those that were acknowledged go first, then the oldest.
+/// Limit of stored alarms. Acknowledged ones are dropped first, then the oldest.
 const ALARMS_MAXIMUM: usize = 50;
 
-/// A resource that runs twice by what hosts remember of it. It may have ended on one of them while nobody looked, as where a
-/// daemon was away: its hosts are asked again before anything is told or stopped.
+/// A resource that runs twice according to the hosts' histories. One copy may have ended unnoticed, such as while a daemon was
+/// down. So the hosts probe it again before any alarm or stop.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct PossibleDouble {
-    /// Since when each host says that it runs the resource.
+    /// Since when the resource has been running on each host, according to its history.
     since: BTreeMap<HostId, Since>,
-    /// The hosts whose memory still counts.
+    /// The hosts whose history has not been erased for the probe yet.
     unasked: BTreeSet<HostId>,
 }
 
 impl Replica {
-    /// What any member knows to have run twice counts for all. One that was acknowledged anywhere is.
+    /// Merges the alarms from all hellos. An alarm counts as acknowledged if any member reports it as acknowledged.
     pub fn take_alarms(&mut self, hellos: &BTreeMap<MemberId, Hello>) {
         let mut all: BTreeMap<(u64, String), Alarm> = BTreeMap::new();
         for alarm in hellos.values().flat_map(|hello| &hello.alarms) {
@@ -51,8 +50,8 @@ impl Replica {
         self.bound_alarms();
     }
 
-    /// Looks at all resources, after a view's members have said what they run. Gives the alarms that are new. What nobody has
-    /// looked at since is only a doubt, where a probe can end it.
+    /// Checks all resources for double runs after the hellos of a view. Returns the new alarms. An overlap in the histories is
+    /// only a suspicion if a probe can resolve it.
     pub fn find_doubles(&mut self) -> Vec<Alarm> {
         self.possible_doubles.clear();
         self.untold = self.operations_under_way();
@@ -68,7 +67,7 @@ impl Replica {
         twice.into_iter().filter_map(|resource| self.doubt_double(resource, probes, None)).collect()
     }
 
-    /// Takes what hosts remember of a resource for a doubt, where `probes` can end it. Else it is an alarm at once.
+    /// Records an overlap in the histories as a suspicion if probes can resolve it. Otherwise it raises the alarm at once.
     fn doubt_double(&mut self, resource: String, probes: bool, at: Option<u64>) -> Option<Alarm> {
         let (since, allowed) = self.limited_copies(&resource, false);
         let is_told = self.alarms.iter().any(|alarm| alarm.resource == resource && alarm.until.is_none());
@@ -92,15 +91,15 @@ impl Replica {
         found
     }
 
-    /// Whether it matters to an alarm, or to a doubt, that a resource is found stopped.
+    /// Whether an alarm or a suspicion may be affected if a resource is found stopped.
     pub(crate) fn watches_for_double(&self, resource: &str) -> bool {
         !self.untold.is_empty()
             || self.possible_doubles.contains_key(resource)
             || self.alarms.iter().any(|alarm| alarm.resource == resource)
     }
 
-    /// Looks at a resource after a host has told a result. One that was due when the view began may have waited for the host's
-    /// daemon, and counts as memory.
+    /// Checks a resource for a double run after a host's result. A result that was outstanding when the view began may be stale,
+    /// because it may have waited for the host's daemon. It therefore only raises a suspicion.
     pub fn find_double_after_result(&mut self, host: HostId, resource: &str, at: u64) -> Option<Alarm> {
         if self.untold.is_empty() || !self.untold.remove(&(host, resource.to_owned())) {
             return self.find_double(resource, Some(at));
@@ -119,8 +118,8 @@ impl Replica {
         }
     }
 
-    /// Looks at one resource, after something became known of it at that time, in seconds since the Unix epoch. Gives the alarm
-    /// if it is new.
+    /// Checks one resource for a double run. `at` is the time of the new information, in seconds since the Unix epoch. Returns
+    /// the alarm if it is new.
     fn find_double(&mut self, resource: &str, at: Option<u64>) -> Option<Alarm> {
         if self.possible_doubles.get(resource).is_some_and(|doubt| !doubt.unasked.is_empty()) {
             return None;
@@ -137,7 +136,7 @@ impl Replica {
         if at.is_some() && running.values().all(|since| since.is_exact) && !self.runs_once(resource) {
             return None;
         }
-        // A probe shows that it runs, but not since when.
+        // A probe shows that the resource runs, but not since when.
         for (host, earlier) in
             self.possible_doubles.remove(resource).into_iter().flat_map(|doubt| doubt.since)
         {
@@ -206,7 +205,7 @@ impl Replica {
         Some(alarm)
     }
 
-    /// The hosts that are to look again at a resource, and whether each can do so now.
+    /// Returns each host that must probe a resource again, that resource, and whether the host is ready for it.
     pub fn possible_doubles(&self) -> impl Iterator<Item = (HostId, &str, bool)> {
         let unasked = self
             .possible_doubles
@@ -218,15 +217,15 @@ impl Replica {
         })
     }
 
-    /// What a host remembered of a resource is forgotten: the next word is what it finds.
+    /// Records that a host's history of a resource was erased, so its next result is current.
     pub fn asked_again(&mut self, host: HostId, resource: &str) {
         if let Some(doubt) = self.possible_doubles.get_mut(resource) {
             doubt.unasked.remove(&host);
         }
     }
 
-    /// The copies of a resource whose number is limited, and that limit: those that run, or of a promotable clone those that are
-    /// promoted. Other clones have none.
+    /// Returns the copies of a resource that count towards a limit, and that limit. These are the running copies, or the promoted
+    /// ones of a promotable clone. Other clones have no limit.
     pub(super) fn limited_copies(
         &self,
         resource: &str,
@@ -240,7 +239,7 @@ impl Replica {
         self.promoted_max(resource).map_or((BTreeMap::new(), 1), promoted)
     }
 
-    /// The hosts and remote nodes for whose own history `since` gives a time.
+    /// Returns the hosts and remote nodes for whose history `since` returns a time.
     fn recorded_copies(
         &self,
         resource: &str,
@@ -266,8 +265,8 @@ impl Replica {
         on_hosts.chain(on_remotes).collect()
     }
 
-    /// Whether every resource is looked for on every host. Else what a host forgot might never be found again, and start a second
-    /// time.
+    /// Whether every resource is probed on every host. Otherwise a resource whose history is erased might never be found again,
+    /// and be started twice.
     pub(super) fn probes_always(&self) -> bool {
         let confines = |location: Element<'_>| {
             location.attribute("resource-discovery").is_some_and(|discovery| discovery != "always")
@@ -276,14 +275,14 @@ impl Replica {
         self.cib().property_boolean("enable-startup-probes") && !constraints.any(confines)
     }
 
-    /// Whether a failure is on record that the host must not forget, because no restart has followed it.
+    /// Whether a host has a failure that must not be erased, because no restart has followed it.
     fn has_failed(&self, host: HostId, resource: &str) -> bool {
         let history = self.hosts.get(&host).and_then(|record| record.status.resources.get(resource));
         history
             .is_some_and(|history| history::told_failure(history).is_some() && !history::is_healthy(history))
     }
 
-    /// Whether each host of a doubt has looked.
+    /// Whether every suspected host has a result for the resource again.
     fn is_answered(&self, doubt: &PossibleDouble, resource: &str) -> bool {
         doubt.since.keys().all(|host| {
             let history = self.hosts.get(host).and_then(|record| record.status.resources.get(resource));
@@ -291,7 +290,7 @@ impl Replica {
         })
     }
 
-    /// An operator has seen to alarms, and to fencings that ended.
+    /// Applies an operator's acknowledgement: marks the alarms, and removes the finished fencings from the history.
     pub fn acknowledge(&mut self, what: &Acknowledgement) {
         let by = (what.wall_ms / 1000, what.origin.clone());
         let open = self.alarms.iter_mut().filter(|alarm| alarm.acknowledged.is_none());
@@ -301,7 +300,7 @@ impl Replica {
         self.fence_history.retain(|entry| !what.fencings.contains(&entry.start.target_uname));
     }
 
-    /// Whether a resource must not run on two hosts: a fence device may, and what is cloned, unless its instances differ.
+    /// Whether a resource must not run on two hosts. Fence devices, anonymous clones and the primitives of bundles may.
     pub(crate) fn runs_once(&self, name: &str) -> bool {
         let id = name.split_once(':').map_or(name, |(id, _)| id);
         let Some(resource) = self.cib().resource(name).or_else(|| self.cib().resource(id)) else {
@@ -326,7 +325,7 @@ impl Replica {
     }
 }
 
-/// Whether what is on record of a host is its own word.
+/// Whether a host's record comes from its own reports in this view.
 fn speaks_for_itself(record: &HostRecord) -> bool {
     matches!(record.state, HostState::Joining | HostState::Member)
 }
@@ -364,12 +363,12 @@ mod tests {
         HostStatus { resources, ..HostStatus::default() }
     }
 
-    /// Two hosts that both say that they started the resource.
+    /// Returns two hosts that both report having started the resource.
     fn both_run(resource: &str, state: HostState) -> Replica {
         both_run_with(resource, state, "")
     }
 
-    /// The same with another section in the configuration.
+    /// Like `both_run`, with an additional section in the configuration.
     fn both_run_with(resource: &str, state: HostState, section: &str) -> Replica {
         let hosts = (1..=2).map(|host| (HostId(host), format!("host{host}"))).collect();
         let primitive =
@@ -392,7 +391,7 @@ mod tests {
         replica
     }
 
-    /// The hosts look, and find it running.
+    /// Simulates probes that find the resource running on both hosts.
     fn looked_again(replica: &mut Replica, resource: &str) -> Vec<Alarm> {
         (1..=2).for_each(|host| replica.asked_again(HostId(host), resource));
         replica.hosts.values_mut().for_each(|record| record.status = started(resource, 120));

@@ -1,4 +1,8 @@
-//! What a migration may have brought to a host, until that host was asked.
+//! Tracks the resources that a migration may have brought to a host.
+//!
+//! A migration needs only the target's hypervisor, so a VM can arrive after the target was probed, fenced or left by its daemon.
+//! The resource therefore counts as running there until the target is probed after the migration's end. Otherwise it could be
+//! started elsewhere while it runs on the target.
 
 use std::collections::BTreeMap;
 
@@ -10,14 +14,14 @@ use serde::{Deserialize, Serialize};
 use super::{HostRecord, HostState, Replica};
 use crate::history;
 
-/// A resource that may have arrived on a host, which the host itself may have forgotten with its daemon.
+/// A resource that may have migrated to a host. The host itself may have lost that record in a restart of its daemon.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Arrival {
     /// The order to the migration's source.
     pub order: Execute,
-    /// The boot of the target.
+    /// The boot ID of the target.
     pub boot_id: String,
-    /// What was on record for the resource at the target: another record tells how it went.
+    /// The target's recorded operations on the resource. If they differ later, the target has learned the migration's outcome.
     pub operations: BTreeMap<String, OperationRecord>,
 }
 
@@ -30,11 +34,11 @@ impl HostRecord {
         self.status.arriving.keys().any(|resource| !self.status.open_migrations.contains_key(resource))
     }
 
-    /// A resource that may have migrated to this host while it was down, and would run there with no watchdog armed.
-    /// Hafen's own agents leave an arriving guest paused.
+    /// Returns a resource that may have migrated to this host while it was down, and would run there with no watchdog armed.
+    /// Hafen's own agents leave an arriving VM paused.
     pub(crate) fn unguarded_arrival(&self) -> Option<&str> {
         let runs_at_once = |order: &&Execute| !handover::is_kept_by(order.provider.as_deref(), &order.agent);
-        // Beside a release without the ledger there is no mark. Every release erases the record of a host that is down.
+        // A release without the ledger does not set `was_down`. But every release erases the status of a host that is down.
         let is_erased = self.status.results_through == 0 && self.status.resources.is_empty();
         let was_down = self.status.was_down || is_erased;
         let order = self.status.arriving.values().find(runs_at_once).filter(|_| was_down)?;
@@ -43,10 +47,11 @@ impl HostRecord {
 }
 
 impl Replica {
-    /// A result with a later time, if its host's clock puts it before its own order, or before an earlier record of a migration.
+    /// Returns the result with later times, if its host's clock dates it before its own order or an earlier record of a
+    /// migration.
     ///
-    /// The scheduler compares a migration's records with those of other hosts by their times. Clocks that differ would make it
-    /// restart a healthy resource again and again, or take each failure for expired.
+    /// The scheduler compares a migration's records from different hosts by their times. Clock skew would make it restart a
+    /// healthy resource repeatedly, or treat each failure as expired.
     pub(crate) fn after_earlier_records(&self, result: &OperationResult) -> Option<OperationResult> {
         let is_migration = |task: &str| matches!(task, "migrate_to" | "migrate_from");
         let histories = self.places().filter_map(|place| place.status.resources.get(&result.order.resource));
@@ -62,13 +67,13 @@ impl Replica {
         Some(OperationResult { started_wall_ms, ended_wall_ms, ..result.clone() })
     }
 
-    /// The host that a migration leads to; nothing for other orders.
+    /// Returns the target host of a `migrate_to`, or `None` for other orders.
     pub(crate) fn target_of(&self, order: &Execute) -> Option<HostId> {
         let (_, target) = history::migration_of(order).filter(|_| order.task == "migrate_to")?;
         self.host_by_name(&target)
     }
 
-    /// The migrations away from a host that have not ended, or are not settled.
+    /// Returns the migrations from a host that are pending, or broken and not yet recovered.
     pub(crate) fn migrations_from(&self, source: HostId) -> Vec<Execute> {
         let histories =
             self.hosts.get(&source).into_iter().flat_map(|record| record.status.resources.values());
@@ -78,7 +83,8 @@ impl Replica {
         orders.filter(|order| order.task == "migrate_to").chain(open).cloned().collect()
     }
 
-    /// A migration has ended, or its source is off. What its target found before says nothing: the resource may have arrived since.
+    /// Records that a migration has ended, or its source is off. The target's earlier probes are void, since the resource may
+    /// have arrived after them.
     pub(crate) fn migration_ended(&mut self, order: &Execute) {
         let Some(record) = self.target_of(order).and_then(|target| self.hosts.get_mut(&target)) else {
             return;
@@ -114,7 +120,8 @@ impl Replica {
         self.hosts.entry(host).and_modify(|record| record.status.open_migrations = open);
     }
 
-    /// Gives each target the migrations that its source's record shows as open. The target may have booted since, or missed the order.
+    /// Records on each target the migrations that are open in their source's record. The target may have rebooted since, or
+    /// missed the order.
     pub(crate) fn note_open_migrations(&mut self) {
         let open: Vec<Execute> = self.hosts.keys().flat_map(|source| self.migrations_from(*source)).collect();
         for order in open {
@@ -175,8 +182,8 @@ impl Replica {
         arrivals
     }
 
-    /// What others know of a host beside its own word: what may have arrived there in the same boot, unless the host
-    /// has since found out.
+    /// Adds the arrivals that other members know of to the hosts' own reports. An arrival is dropped if its target has rebooted,
+    /// or has learned the outcome since.
     pub(super) fn carry_arrivals(&mut self, arrivals: Arrivals) {
         for (host, arrivals) in arrivals {
             let Some(record) = self.hosts.get_mut(&host) else { continue };
@@ -193,7 +200,7 @@ impl Replica {
     }
 }
 
-/// What was done once with a resource on a host.
+/// Returns the recorded one-time operations of a resource on a host.
 fn operations_of(status: &HostStatus, resource: &str) -> BTreeMap<String, OperationRecord> {
     let operations = status.resources.get(resource).into_iter().flat_map(|history| &history.operations);
     let once = operations.filter(|(_, record)| record.interval_ms == 0);

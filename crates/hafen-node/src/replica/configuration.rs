@@ -8,7 +8,7 @@ use hafen_protocol::message::StateVersion;
 use super::Replica;
 use crate::properties::Properties;
 
-/// One state of the configuration, with what is read of it often. It never changes: another state takes its place.
+/// An immutable version of the configuration, with its digest and properties cached.
 #[derive(Debug)]
 pub struct Configuration {
     cib: Cib,
@@ -16,7 +16,7 @@ pub struct Configuration {
     properties: Properties,
 }
 
-/// Makes the state that a patchset (as XML) leads to.
+/// A function that applies a patchset (as XML), and returns the new version.
 pub type Follow = fn(&Configuration, &str) -> Result<Arc<Configuration>, PatchError>;
 
 impl PartialEq for Configuration {
@@ -26,31 +26,27 @@ impl PartialEq for Configuration {
 }
 
 impl Configuration {
-    /// What it says of the cluster.
     pub(super) fn properties(&self) -> &Properties {
         &self.properties
     }
 
-    /// The configuration itself.
     pub fn cib(&self) -> &Cib {
         &self.cib
     }
 
-    /// A state.
     pub(super) fn of(mut cib: Cib) -> Arc<Configuration> {
         let digest = cib.refresh_digest();
         Arc::new(Configuration { properties: Properties::of(&cib), digest, cib })
     }
 
-    /// Its digest.
     pub fn digest(&self) -> &str {
         &self.digest
     }
 
-    /// The state that a patchset (as XML) leads to.
+    /// Applies a patchset (as XML), and returns the new version.
     ///
     /// # Errors
-    /// Why it does not apply.
+    /// Fails if the patchset cannot be parsed, or does not apply.
     pub fn follow(&self, patchset: &str) -> Result<Arc<Configuration>, PatchError> {
         let patchset = Patchset::from_xml(patchset)?;
         let mut next = self.cib.clone();
@@ -60,17 +56,16 @@ impl Configuration {
 }
 
 impl Replica {
-    /// The present state of the configuration.
     pub(crate) fn configuration(&self) -> &Arc<Configuration> {
         &self.configuration
     }
 
-    /// The configuration; its status section is empty.
+    /// Returns the configuration. Its status section is empty.
     pub fn cib(&self) -> &Cib {
         &self.configuration.cib
     }
 
-    /// Makes states of the configuration in another way, which must come to the same.
+    /// Replaces the function that applies patchsets. It must have the same results as [`Configuration::follow`].
     pub(crate) fn follow_with(&mut self, follow: Follow) {
         self.follow = follow;
     }
@@ -80,12 +75,11 @@ impl Replica {
         &self.configuration.digest
     }
 
-    /// What the configuration says of the cluster.
     pub(crate) fn properties(&self) -> &Properties {
         &self.configuration.properties
     }
 
-    /// Where this state stands in a merge.
+    /// Returns the version by which this state is ranked in a merge.
     pub fn version(&self) -> StateVersion {
         let Version { admin_epoch, epoch, num_updates } = self.cib().version();
         StateVersion { admin_epoch, lineage: self.lineage, epoch, num_updates }

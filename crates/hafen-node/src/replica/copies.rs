@@ -29,7 +29,7 @@ pub(crate) struct Since {
     pub is_exact: bool,
 }
 
-/// A host's findings outside of its operation history.
+/// A host's findings outside its operation history.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct CopyReport {
@@ -37,7 +37,8 @@ pub(crate) struct CopyReport {
     pub foreign: BTreeMap<String, ForeignCopy>,
     /// Its answers to the foreign copies of other hosts, by resource.
     pub confirmed: BTreeMap<String, Confirmation>,
-    /// When overlaps ended, in seconds since the Unix epoch, by resource. An entry is removed once it has been delivered.
+    /// The times at which overlaps ended, in seconds since the Unix epoch, by resource. An entry is removed once it has been
+    /// delivered.
     pub ended: BTreeMap<String, u64>,
     /// The names of its domains that belong to no resource.
     pub unprotected: BTreeSet<String>,
@@ -54,7 +55,7 @@ pub(crate) struct ForeignCopy {
     /// False if it is paused.
     pub is_running: bool,
     pub since: Since,
-    /// Other hosts repeat this number if their own copy runs in a check that began after they received it.
+    /// A number that other hosts echo if their own copy runs in a check that began after they received it.
     pub challenge: u64,
     /// The hosts that are proven to run it at the same time, including this one. Empty without such a proof.
     pub overlap: BTreeMap<String, Since>,
@@ -77,16 +78,16 @@ impl CopyReport {
     }
 }
 
-/// What the operation history expects of a resource on a host.
+/// The state of a resource on a host, according to the operation history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Expected {
-    /// It may be active. For a promotable clone, it may be promoted.
+    /// The resource may be active. For a promotable clone, it may be promoted.
     Active,
-    /// It was found stopped, or not promoted.
+    /// The resource was found stopped, or not promoted.
     Inactive,
     /// An operation is pending or has failed. The scheduler deals with it.
     Undecided,
-    /// It was never probed there.
+    /// The resource was never probed there.
     Unprobed,
 }
 
@@ -133,7 +134,7 @@ impl Replica {
         Some(configured_promoted_max(clone).max(1))
     }
 
-    /// What the operation history expects of a resource on a host.
+    /// Returns the state of a resource on a host, according to the operation history.
     pub(crate) fn expected(&self, host: HostId, resource: &str) -> Expected {
         let Some(status) = self.hosts.get(&host).map(|record| &record.status) else {
             return Expected::Undecided;

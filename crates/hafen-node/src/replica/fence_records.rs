@@ -1,4 +1,8 @@
-//! Fencings in flight and on record.
+//! Records pending and finished fencings.
+//!
+//! A proof releases the target's resources, so it must not be applied to a later incarnation of its daemon, or a later session of
+//! a remote node. Those may have started something since. A fencing whose result cannot arrive is recorded with an unknown
+//! outcome, and proves nothing.
 
 use hafen_protocol::message::{FenceResult, FenceStart, ProofLevel};
 use hafen_protocol::{HostId, Incarnation};
@@ -7,11 +11,11 @@ use crate::events::Loss;
 
 use super::{FenceEntry, OUTCOME_UNKNOWN, Replica};
 
-/// Fencings that are kept on record.
+/// Limit of the entries in the fencing history.
 const FENCE_HISTORY_MAXIMUM: usize = 50;
 
 impl Replica {
-    /// Somebody vouched that a host is off: nothing waits for an attempt to fence it any more. Answers those that were under way.
+    /// Voids the pending fencings of a host that an operator has confirmed to be off, and returns them.
     pub fn end_fencings_of(&mut self, target: HostId) -> Vec<FenceStart> {
         let theirs = self.fencings.values().filter(|start| start.target == target).cloned().collect();
         self.void_fencings(
@@ -21,7 +25,7 @@ impl Replica {
         theirs
     }
 
-    /// Fencings whose outcome nobody will tell any more.
+    /// Moves the pending fencings that match `is_gone` to the history, with an unknown outcome. Returns their targets.
     pub(super) fn void_fencings(
         &mut self,
         is_gone: impl Fn(&FenceStart) -> bool,
@@ -45,8 +49,8 @@ impl Replica {
         told
     }
 
-    /// Records the end of a fencing. Answers the host that is proven off by it, if one is. `meant` is the run of its daemon
-    /// that is over then.
+    /// Records the result of a fencing. Returns the target if the result proves it off. `meant` is the incarnation of its daemon
+    /// to which the proof applies.
     pub fn fence_ended(
         &mut self,
         result: &FenceResult,
@@ -70,8 +74,8 @@ impl Replica {
         self.proven_off(target, meant, proof).then_some(target)
     }
 
-    /// What a fencing says of its target: its name, and the run of its daemon and the boot that are meant. Of a remote node the session
-    /// stands for the boot.
+    /// Returns the name, the daemon's incarnation and the boot ID that identify a fencing's target. For a remote node, the
+    /// session replaces the boot ID.
     pub(crate) fn as_target(&self, target: HostId) -> Option<(String, Option<Incarnation>, String)> {
         let host = self
             .hosts
@@ -82,7 +86,7 @@ impl Replica {
         })
     }
 
-    /// Keeps a fencing on record.
+    /// Appends a fencing to the history, and drops the oldest one beyond the limit.
     pub fn keep_fencing(&mut self, entry: FenceEntry) {
         self.fence_history.push(entry);
         if self.fence_history.len() > FENCE_HISTORY_MAXIMUM {

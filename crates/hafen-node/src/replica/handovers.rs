@@ -1,7 +1,9 @@
-//! The record of broken migrations, and which step follows from what each end has found (`hafen_protocol::handover`).
+//! Records broken migrations, and derives each recovery step from what the source and the target have found
+//! (`hafen_protocol::handover`).
 //!
-//! A failed `migrate_to` does not enter the history, where it would have the resource stopped on both hosts. To plans the resource still
-//! runs on its source. It enters the history as a success once the source's copy has [`Found::Left`].
+//! A failed `migrate_to` does not enter the history, because the scheduler would then stop the resource on both hosts. For plans,
+//! the resource still runs on its source. The migration enters the history as a success once the source's copy has
+//! [`Found::Left`].
 
 use hafen_ownership::{Claim, Role};
 use hafen_protocol::HostId;
@@ -11,33 +13,34 @@ use hafen_protocol::message::{Execute, OperationResult};
 use super::{HostRecord, Replica};
 use crate::history;
 
-/// What a result did to a migration.
+/// The state of a broken migration after a result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Progress {
-    /// It is broken, and not settled yet.
+    /// The recovery is not finished.
     Open,
-    /// The source keeps the guest.
+    /// The source keeps the VM.
     Stayed,
-    /// The target owns the guest.
+    /// The target owns the VM.
     Moved,
 }
 
-/// What a step found; nothing where it does not know.
+/// Returns the state that a recovery step found, or `None` if it is unknown.
 pub(crate) fn found_by(result: &OperationResult) -> Option<Found> {
     Found::of_status(result.rc).filter(|_| result.op_status == 0)
 }
 
-/// The next step, or the end. "Unknown" never leads past a step that destroys or resumes.
+/// Returns the next step, or the final outcome as `Err`. A step that destroys or resumes a copy is repeated while its finding is
+/// unknown.
 fn after(step: Step, found: Option<Found>) -> Result<Step, Progress> {
     match (step, found) {
         (Step::Abort | Step::Release, Some(Found::Left)) => Err(Progress::Moved),
-        // A guest that ran on at its source has made the target's copy outdated.
+        // If the VM kept running on its source, the target's copy is outdated.
         (Step::Abort | Step::Release, Some(Found::Running | Found::Absent)) => Ok(Step::Discard),
         (Step::Abort, Some(Found::Held) | None) => Ok(Step::Inspect),
         (Step::Inspect, Some(Found::Held | Found::Running)) => Ok(Step::Release),
         (Step::Inspect, _) => Ok(Step::Discard),
         (Step::Discard, Some(Found::Absent | Found::Left)) => Ok(Step::Resume),
-        // Nothing is resumed beside it. The target is probed next, and a double run raises the alarm.
+        // Do not resume the source beside a running copy. The target is probed next, and a double run raises the alarm.
         (Step::Discard, Some(Found::Running)) => Err(Progress::Stayed),
         (Step::Release | Step::Discard | Step::Resume, Some(Found::Held) | None) => Ok(step),
         (Step::Resume, Some(_)) => Err(Progress::Stayed),
@@ -51,7 +54,7 @@ impl Replica {
         hosts.flat_map(|(&host, record)| record.status.broken_migrations.values().map(move |one| (host, one)))
     }
 
-    /// The migrations whose guest has left its source and waits on its target, with nothing done to it since; and their targets.
+    /// Returns the targets and orders of the migrations whose VM has left its source, and waits untouched on its target.
     pub(crate) fn handed_over(&self) -> Vec<(HostId, Execute)> {
         let waits = |order: &Execute| {
             let history_on = |host: &HostId| self.hosts.get(host)?.status.resources.get(&order.resource);
@@ -82,7 +85,7 @@ impl Replica {
         Some((source, self.hosts.get_mut(&source)?.status.broken_migrations.get_mut(&order.resource)?))
     }
 
-    /// That the source's copy is resumed is on record before it happens: no answer of the target counts afterwards.
+    /// Records the resume of the source's copy when it is ordered, so that no later answer of the target counts.
     pub(crate) fn handover_ordered(&mut self, order: &Execute) {
         if Step::named(&order.task) == Some(Step::Resume)
             && let Some((_, broken)) = self.broken_by(order)
@@ -91,7 +94,8 @@ impl Replica {
         }
     }
 
-    /// Takes a result that belongs to a broken migration. Nothing: it is for the history.
+    /// Applies a result to the record of broken migrations. Returns `None` if the result belongs in the operation history
+    /// instead.
     pub(crate) fn handover_result(&mut self, result: &OperationResult) -> Option<Progress> {
         let order = Some(&result.order).filter(|order| order.place.is_none())?;
         let is_kept = handover::is_kept_by(order.provider.as_deref(), &order.agent);
@@ -121,7 +125,7 @@ impl Replica {
             match &mut status.broken_migrations.get_mut(&order.resource)?.next {
                 None => drop(status.broken_migrations.remove(&order.resource)),
                 Some(Step::Resume) => {}
-                // From now on it may start anywhere, so the target's copy must never run.
+                // The VM may start anywhere after this, so the target's copy must never run.
                 next => *next = Some(Step::Discard),
             }
         }
@@ -133,9 +137,9 @@ impl Replica {
             self.broken_by(&result.order).filter(|(_, broken)| broken.next == Some(step))?;
         let mut next = after(step, found_by(result));
         let again = match (step, found_by(result)) {
-            // The transfer ended only after the target had looked.
+            // The transfer ended only after the target was inspected.
             (Step::Resume, Some(Found::Left)) => Some(Step::Discard),
-            // The guest was started on the target meanwhile, and a copy that the source still holds is outdated.
+            // The VM was started on the target meanwhile, so a copy that the source still holds is outdated.
             (Step::Discard, Some(Found::Running)) => Some(Step::Release),
             _ => None,
         };

@@ -1,4 +1,8 @@
-//! What members know that the state of a view may lack: who brings that state need not be who was there.
+//! Merges the members' knowledge of absent hosts and fencings into the elected state of a view.
+//!
+//! The member whose state wins may not be the one that last saw an absent host, or saw its fencing. With its state alone, a
+//! resource could start while it still runs on that host, or the host could be fenced twice. So hellos carry this knowledge, and
+//! all members merge it by the same rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +14,7 @@ use crate::events::Loss;
 use super::{FenceEntry, HostRecord, HostState, Replica, by_watchdog, only_by_watchdog};
 
 impl Replica {
-    /// Hosts that are proven off: the run of their daemon that is meant, and how it is known.
+    /// Returns the hosts that are proven off, each with the incarnation to which the proof applies, and its level.
     pub fn all_proven_off(&self) -> BTreeMap<HostId, (Option<Incarnation>, ProofLevel)> {
         let proven = |record: &HostRecord| match record.state {
             HostState::Down { proof: Some(proof) } => Some((record.incarnation, proof)),
@@ -19,7 +23,8 @@ impl Replica {
         self.hosts.iter().filter_map(|(&host, record)| Some((host, proven(record)?))).collect()
     }
 
-    /// Those that are known to be off since the time of their watchdog has passed; also where nothing on record says how it is known.
+    /// Returns the hosts whose proof may rest on a watchdog timeout. That includes those with no successful fencing in the
+    /// history.
     pub fn all_waited_out(&self) -> BTreeSet<HostId> {
         let last = |host: &HostId| {
             let its = |entry: &&FenceEntry| entry.start.target == *host && entry.result.outcome.is_ok();
@@ -29,12 +34,13 @@ impl Replica {
         hosts.filter(|host| last(host).is_none_or(|entry| by_watchdog(&entry.start))).collect()
     }
 
-    /// What others know to be proven off counts here too, where the very run is meant that is lost here: who brings the
-    /// state of a view need not be who saw the proof. That a watchdog's time has passed says nothing of a host that was heard here since:
-    /// it ran nothing, was not reset, and may have begun anew. Nor does a fencing say anything of a migration that may have ended after it.
+    /// Adopts the other members' proofs of fencing, if they apply to the incarnation that is lost here.
+    ///
+    /// A watchdog timeout proves nothing about a host that was seen here later: it ran nothing, was not reset, and may have
+    /// started resources since. Nor does a fencing cover a migration that may have ended after it.
     pub fn take_proofs(&mut self, hellos: &BTreeMap<MemberId, Hello>) {
         let present: BTreeSet<HostId> = hellos.keys().map(|member| member.host).collect();
-        // A release without the ledger takes those proofs, and all members must come to the same state.
+        // A release without the ledger accepts proofs despite such a migration, and all members must reach the same state.
         let all_have_ledger = hellos.values().all(|hello| hello.has_ledger);
         let proofs =
             hellos.values().flat_map(|hello| hello.proven_off.iter().map(move |proof| (hello, proof)));
@@ -57,15 +63,15 @@ impl Replica {
         }
     }
 
-    /// Hosts that were off, and that no member knows to be off still, count as not seen. Returns them. Where a member does not know
-    /// this question nothing changes, since all must come to the same state.
+    /// Marks the hosts as unseen that were off, but that no member knows to be still off. Returns them. Nothing changes if a
+    /// member's release lacks this check, since all must reach the same state.
     pub fn forget_unwitnessed(&mut self, hellos: &BTreeMap<MemberId, Hello>) -> Vec<HostId> {
         let reports: Option<Vec<_>> = hellos.values().map(|hello| hello.still_off.as_ref()).collect();
         let Some(mut reports) = reports else { return Vec::new() };
         // A release without the ledger counts every member as a witness.
         let all_compare_terms = hellos.values().all(|hello| hello.has_ledger);
         if all_compare_terms && self.properties().fencing_enabled && self.properties().ignores_quorum() {
-            // A host of a later quorum may still act as a minority, and take a member of this view for off.
+            // A host from a later quorum may still act as a minority, and consider a member of this view off.
             let latest = hellos.values().map(|hello| hello.promised_term).max();
             let current = hellos.values().filter(|hello| Some(hello.promised_term) == latest);
             reports = current.filter_map(|hello| hello.still_off.as_ref()).collect();
@@ -81,20 +87,21 @@ impl Replica {
         forgotten
     }
 
-    /// How new what is known of each host is.
+    /// Returns the ring in which each host's record was last current.
     pub fn all_heard_in(&self) -> BTreeMap<HostId, u64> {
         self.hosts.iter().map(|(&host, record)| (host, record.heard_in)).collect()
     }
 
-    /// These hosts speak for themselves in the current ring, and all that is done on them is known.
+    /// Marks the records of the `present` hosts as current in this ring. They report their own status, and all orders for them
+    /// are known.
     pub fn hear(&mut self, present: &BTreeSet<HostId>) {
         for (_, record) in self.hosts.iter_mut().filter(|(host, _)| present.contains(host)) {
             record.heard_in = self.ring;
         }
     }
 
-    /// Whether a host is off, and a device has cut the power in the very boot in which another member saw it last.
-    /// A device that only withdraws access ends no boot, and a minority that acts could have given the access back.
+    /// Whether a host is off, and a device has cut its power in the same boot in which another member last saw it. A device that
+    /// only withdraws access ends no boot, and a minority that ignores quorum could have restored the access.
     pub fn is_boot_fenced(&self, host: HostId, seen: &HostRecord) -> bool {
         let ended_it = |FenceEntry { start, result }: &FenceEntry| {
             start.target == host
@@ -111,8 +118,8 @@ impl Replica {
             && self.fence_history.iter().any(ended_it)
     }
 
-    /// What the member knows that was with a host last counts here too: it may run what was started there since the two
-    /// parts were separated. `silent`: its daemon is in the view, and hangs.
+    /// Adopts a host's record from the member that saw it last, since resources may have started there after the partitions
+    /// split. `silent` means that the host's daemon is in the view, but hangs.
     pub fn take_last_seen(&mut self, host: HostId, seen: HostRecord, silent: bool) {
         let record = self.hosts.entry(host).or_insert_with(|| seen.clone());
         let is_off = matches!(record.state, HostState::Down { proof: Some(_) });
@@ -124,8 +131,8 @@ impl Replica {
         crate::claims::derive_missing(&mut record.status);
     }
 
-    /// The time of a host's watchdog counts from when nobody was with it any more. Where others were with a later run of its daemon than
-    /// the one that is waited for, that wait proves nothing. Returns these fencings.
+    /// Voids the watchdog fencings of hosts that other members saw with a later incarnation, and returns their targets. The
+    /// timeout counts only from the last contact of any member, so such a wait proves nothing.
     pub fn void_outdated_waits(&mut self) -> Vec<(HostId, Loss)> {
         let runs: BTreeMap<HostId, Option<Incarnation>> =
             self.hosts.iter().map(|(&host, record)| (host, record.incarnation)).collect();
@@ -138,15 +145,15 @@ impl Replica {
         })
     }
 
-    /// The fencings that a member does and tells others of. That a watchdog's time has passed proves something only to those
-    /// who would have seen its host come back.
+    /// Returns the fencings that a member executes, for its hello. Watchdog fencings are left out: a timeout is proof only for
+    /// members that would have seen the host return.
     pub fn fencings_by(&self, member: MemberId) -> Vec<FenceStart> {
         let theirs = |start: &&FenceStart| start.by == member && !by_watchdog(start);
         self.fencings.values().filter(theirs).cloned().collect()
     }
 
-    /// What a member does counts here too, so that nobody fences the same host once more. Where one of them does not tell
-    /// its own, it does not know those of the others either, and must be at the same state.
+    /// Adopts the pending fencings from the hellos, so that no host is fenced twice. Does nothing if a member's release does not
+    /// report its fencings. That member would not adopt those of the others either, and all must reach the same state.
     pub fn take_fencings(&mut self, hellos: &BTreeMap<MemberId, Hello>) {
         if hellos.values().any(|hello| hello.fencings.is_none()) {
             return;

@@ -1,7 +1,7 @@
-//! The replicated state and the configuration as inputs of the ownership ledger.
+//! Builds the inputs of the ownership ledger from the replicated state and the configuration.
 //!
-//! Every member must reach the same verdict on an order. So this reads only replicated state and the order itself. The little that
-//! depends on quorum or on the plan is written into the order by the coordinator ([`Waiver`]).
+//! Every member must reach the same verdict on an order. So this reads only replicated state and the order itself. The
+//! coordinator writes the few facts that depend on quorum or on the plan into the order ([`Waiver`]).
 
 use hafen_cib::views::{Resource, ResourceKind};
 use hafen_ownership::{
@@ -17,11 +17,11 @@ use super::{HostRecord, HostState, Replica, Standing};
 /// An order that the ledger has refused, with the hosts and remote nodes in its way.
 pub(crate) type Refused = hafen_ownership::Refusal<Execute, HostId>;
 
-/// The resource that the sites are checked for: that of the order, or the machine of a guest node.
+/// The resource that the sites are checked for: that of the order, or the VM or container of a guest node.
 #[derive(Clone, Copy)]
 struct Subject<'a> {
     resource: &'a str,
-    /// No location constraint limits its `resource-discovery`.
+    /// Whether it is probed everywhere, because no location constraint limits its `resource-discovery`.
     is_probed: bool,
     is_in_bundle: bool,
     order: &'a Execute,
@@ -30,9 +30,10 @@ struct Subject<'a> {
 /// A circumstance of a start or promote that only the coordinator knows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Waiver {
-    /// There is no quorum, so lost hosts have not been fenced and may be running well.
+    /// There is no quorum, so lost hosts have not been fenced and may be healthy.
     NoQuorum,
-    /// The same, and the plan stops or demotes the resource first: this partition owned it when it lost the others.
+    /// There is no quorum, and the plan stops or demotes the resource first. This partition thus owned it when it lost the
+    /// others.
     Restart,
     /// The connection to a remote node waits for this resource, which therefore cannot be probed there.
     BeforeConnection,
@@ -41,7 +42,7 @@ pub(crate) enum Waiver {
 }
 
 impl Waiver {
-    /// The meta attribute of an order that carries it.
+    /// The meta attribute of an order that carries the waiver.
     const META: &str = "hafen_waiver";
 
     fn name(self) -> &'static str {
@@ -70,7 +71,7 @@ pub(crate) fn site_of(order: &Execute) -> HostId {
     order.place.as_deref().map_or(order.host, HostId::of_remote)
 }
 
-/// `web` for `web:1`.
+/// Strips the instance number: returns `web` for `web:1`.
 fn base_name(resource: &str) -> &str {
     resource.split_once(':').map_or(resource, |(base, _)| base)
 }
@@ -108,7 +109,7 @@ impl HostRecord {
 }
 
 impl Replica {
-    /// The hosts that may run anything, unless a waiver says otherwise.
+    /// The hosts that may run anything, unless a waiver applies.
     pub(crate) fn lost_hosts(&self) -> impl Iterator<Item = &HostRecord> {
         self.hosts.values().filter(|record| record.trust() == Trust::Lost)
     }

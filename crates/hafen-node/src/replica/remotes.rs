@@ -1,7 +1,8 @@
-//! What is known of remote nodes and guest nodes.
+//! The replicated state of remote nodes and guest nodes.
 //!
-//! While a host is connected to a node, the node's status is a part of that host's. A new session inherits only what was known to run, so
-//! everything else is probed again. Without a connection the node is `closed`. Where nothing is known, it may run anything.
+//! While a host is connected to a node, the node's status is part of that host's. A new session inherits only the resources that
+//! were known to run, so everything else is probed again. Without a connection, the node is in `closed`. A node with no record
+//! may run anything: taking it for empty could start its resources twice.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,31 +14,31 @@ use hafen_protocol::{HostId, MemberId};
 use super::{HostRecord, HostState, Replica};
 use crate::history;
 
-/// How a remote node stands.
+/// The state of a remote node.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Standing<'a> {
-    /// A host that is not lost is connected to it.
+    /// The node is connected to this host, which is not lost.
     Connected(HostId, &'a HostRecord, &'a RemoteStatus),
-    /// It runs nothing: how that is known, and since when.
+    /// The node runs nothing. Holds the proof of fencing, if any, and the wall clock time in milliseconds.
     Empty(Option<ProofLevel>, u64),
-    /// It may run anything. With what was heard last, if anything.
+    /// The node may run anything. Holds its last known status, if any.
     Doubted(Option<&'a RemoteStatus>),
 }
 
-/// A host, or a node that a host is connected to.
+/// A host, or a remote node that a host is connected to.
 #[derive(Debug)]
 pub(crate) struct Place<'a, S> {
     pub(crate) id: HostId,
     pub(crate) name: &'a str,
-    /// The host whose daemon speaks for it.
+    /// The host itself, or the one that is connected to the remote node.
     pub(crate) host: HostId,
-    /// How that host stands.
+    /// The state of that host.
     pub(crate) state: &'a HostState,
     pub(crate) status: S,
 }
 
 impl Replica {
-    /// All hosts, each followed by the nodes that it is connected to.
+    /// Returns all hosts, each followed by the remote nodes that it is connected to.
     pub(crate) fn places(&self) -> impl Iterator<Item = Place<'_, &HostStatus>> {
         self.hosts.iter().flat_map(|(&host, HostRecord { uname, state, status, .. })| {
             let place = move |id, name, status| Place { id, name, host, state, status };
@@ -48,12 +49,12 @@ impl Replica {
         })
     }
 
-    /// One of them.
+    /// Returns a host or connected remote node by its ID.
     pub(crate) fn place(&self, id: HostId) -> Option<Place<'_, &HostStatus>> {
         self.places().find(|place| place.id == id)
     }
 
-    /// The same, to be changed.
+    /// Like `place`, with a mutable status.
     pub(crate) fn place_mut(&mut self, id: HostId) -> Option<Place<'_, &mut HostStatus>> {
         let host = if self.hosts.contains_key(&id) { id } else { self.place(id)?.host };
         let HostRecord { uname, state, status, .. } = self.hosts.get_mut(&host)?;
@@ -76,7 +77,7 @@ impl Replica {
         connected.chain(configured.keys()).chain(contained).map(String::as_str).collect()
     }
 
-    /// The container that the last session with a bundle's node went to. The bundle may be gone from the configuration.
+    /// Returns the container of the last session with a bundle's node. The bundle may be gone from the configuration.
     pub(crate) fn last_container(&self, name: &str) -> Option<&str> {
         self.last_link(name)?.container.as_deref()
     }
@@ -88,7 +89,7 @@ impl Replica {
         }
     }
 
-    /// The resource that a guest node is.
+    /// Returns the VM or container resource of a guest node.
     pub(crate) fn machine_of(&self, name: &str) -> Option<&str> {
         match self.properties().remotes.get(name) {
             Some(remote) => remote.connection.machine.as_deref(),
@@ -96,7 +97,7 @@ impl Replica {
         }
     }
 
-    /// The guest node that a resource is.
+    /// Returns the guest node that runs in a VM or container resource.
     pub(crate) fn guest_in(&self, machine: &str) -> Option<&str> {
         let mut remotes = self.properties().remotes.iter();
         remotes
@@ -104,7 +105,7 @@ impl Replica {
             .map(|(name, _)| name.as_str())
     }
 
-    /// The name of a remote node.
+    /// Returns the name of a remote node, or `None` for a host or an unknown ID.
     pub(crate) fn remote_name(&self, id: HostId) -> Option<&str> {
         if self.hosts.contains_key(&id) {
             return None;
@@ -113,7 +114,7 @@ impl Replica {
         names.find(|name| HostId::of_remote(name) == id)
     }
 
-    /// A host or a remote node by its name.
+    /// Returns the ID of a host or remote node.
     pub fn node_by_name(&self, name: &str) -> Option<HostId> {
         let remote = || Some(HostId::of_remote(name)).filter(|id| self.remote_name(*id) == Some(name));
         self.host_by_name(name).or_else(remote)
@@ -125,7 +126,7 @@ impl Replica {
             .iter()
             .find_map(|(&host, record)| Some((host, record, record.status.remotes.get(name)?)));
         match (held, self.closed.get(name)) {
-            // A lost host may have had something started there that nobody else has heard of.
+            // A lost host may have started something there that no other member knows of.
             (Some((_, record, remote)), _) if !record.is_present() => Standing::Doubted(Some(remote)),
             (Some((host, record, remote)), _) => Standing::Connected(host, record, remote),
             (None, Some(Closed::Empty { proof, wall_ms })) => Standing::Empty(*proof, *wall_ms),
@@ -134,7 +135,7 @@ impl Replica {
         }
     }
 
-    /// Whether a node has failed to answer in the session that its host still holds.
+    /// Whether a node has failed to answer in its current session. Also true if it is not connected.
     pub(crate) fn connection_has_failed(&self, name: &str) -> bool {
         let Standing::Connected(_, record, remote) = self.standing(name) else { return true };
         let records =
@@ -147,16 +148,17 @@ impl Replica {
             || remote.status.resources.values().any(|history| history::went_unanswered(history))
     }
 
-    /// Whether an order is for a node that has failed to answer. No plan waits for it: the node is fenced, or connected to anew.
-    /// Without quorum the same goes for its connection, whose operations wait behind a call that hangs. The stops on all hosts come first.
+    /// Whether an order is for a node that has failed to answer. No plan waits for it, because the node is fenced or reconnected.
+    /// Without quorum this also applies to the stop of its connection, which is queued behind a hanging call and must not delay
+    /// the stops on the hosts.
     pub(crate) fn is_in_vain(&self, order: &Execute, has_quorum: bool) -> bool {
         let connection =
             (!has_quorum && order.is_of_connection() && order.task == "stop").then_some(&order.resource);
         order.place.as_ref().or(connection).is_some_and(|name| self.connection_has_failed(name))
     }
 
-    /// Whether an order would stop a connection a second time. Plans without quorum do not wait for that stop, and each would queue
-    /// another one. The last of them would be overdue when quorum returns, and have its healthy host fenced.
+    /// Whether an order would stop a connection a second time. Plans without quorum do not wait for that stop, so each would
+    /// queue another one. The last would be overdue when quorum returns, and its healthy host would be fenced.
     pub(crate) fn is_under_way(&self, order: &Execute) -> bool {
         let is_same = |other: &Execute| other.place.is_none() && other.operation_key == order.operation_key;
         order.task == "stop"
@@ -164,13 +166,13 @@ impl Replica {
             && self.hosts.get(&order.host).is_some_and(|record| record.status.orders().any(is_same))
     }
 
-    /// The last session of a node that may run something; empty where none is known.
+    /// Returns the last session of a node that may run something. It is empty if none is known.
     pub(crate) fn last_session(&self, name: &str) -> &str {
         self.last_link(name).map_or("", |link| &link.session)
     }
 
-    /// Ends what hosts and `closed` hold of a node, and answers the last of it. With `forgets`, a host that was connected forgets that:
-    /// no connection counts as running without its record.
+    /// Removes a node's status from all hosts and from `closed`, and returns it. A connected host for which `forgets` is true
+    /// also loses the connection's history and claim, so that no connection counts as running without the node's status.
     fn take_remote(&mut self, name: &str, forgets: impl Fn(HostId) -> bool) -> Option<RemoteStatus> {
         let mut last = match self.closed.remove(name) {
             Some(Closed::Lost(last)) => Some(*last),
@@ -188,7 +190,7 @@ impl Replica {
         last
     }
 
-    /// An operation of a connection has ended on a host, and is on record.
+    /// Updates a node's state after a result of its connection resource has been recorded.
     pub(crate) fn connection_ended(&mut self, host: HostId, result: &OperationResult) {
         let (order, name) = (&result.order, &result.order.resource);
         let Some(link) = Link::read(|name| order.meta.get(name).cloned()) else { return };
@@ -218,7 +220,8 @@ impl Replica {
         }
     }
 
-    /// A view begins. A member's record of a remote node may be from before another part of the cluster has used that node.
+    /// Marks the active resources of remote nodes as unconfirmed at the start of a view. Another partition may have used a node
+    /// since a member made its record.
     pub(crate) fn doubt_remote_histories(&mut self) {
         let present = self
             .hosts
@@ -233,7 +236,8 @@ impl Replica {
         self.forget_excess_copies(doubted);
     }
 
-    /// `order` has had a result. That confirms the history of its own site, and may contradict those of remote nodes.
+    /// Handles a result of `order`. It confirms the history of its own site, and may contradict the unconfirmed ones of remote
+    /// nodes.
     pub(crate) fn doubt_unconfirmed_copies(&mut self, order: &Execute) {
         let mut doubted = Vec::new();
         for (name, remote) in self.hosts.values_mut().flat_map(|record| &mut record.status.remotes) {
@@ -247,8 +251,8 @@ impl Replica {
         self.forget_excess_copies(doubted);
     }
 
-    /// Has these resources probed again on their remote nodes, where they make a copy too many. Taking an outdated record for real would
-    /// raise an alarm, and restart the healthy copy.
+    /// Erases these histories on remote nodes if they show one copy too many, so that the resources are probed again. Trusting an
+    /// outdated record would raise an alarm, and restart the healthy copy.
     fn forget_excess_copies(&mut self, doubted: Vec<(HostId, String)>) {
         for (site, resource) in doubted {
             let (running, allowed) = self.limited_copies(&resource, true);
@@ -262,7 +266,7 @@ impl Replica {
         }
     }
 
-    /// A node is off, or has been: it runs nothing.
+    /// Records that a node runs nothing, because it is or was off.
     pub(crate) fn remote_is_off(&mut self, name: &str, proof: Option<ProofLevel>, wall_ms: u64) {
         self.take_remote(name, |_| true);
         self.closed.insert(name.to_owned(), Closed::Empty { proof, wall_ms });
@@ -275,10 +279,10 @@ impl Replica {
             .any(|place| place.status.claims.may_run(resource))
     }
 
-    /// A host's status is about to go. The nodes that it served go on running.
+    /// Moves a host's remote nodes to `closed` before its status is erased. They keep running without it.
     pub(crate) fn release_remotes(&mut self, host: HostId) {
         let Some(record) = self.hosts.get_mut(&host) else { return };
-        // It may have connected, and had something started.
+        // A pending connection may have succeeded and started something, so the node must not count as empty.
         for order in record.status.orders().filter(|order| order.is_of_connection() && order.task == "start")
         {
             self.closed.retain(|name, closed| *name != order.resource || matches!(closed, Closed::Lost(_)));
@@ -287,7 +291,8 @@ impl Replica {
         self.closed.extend(remotes.map(|(name, last)| (name, Closed::Lost(Box::new(last)))));
     }
 
-    /// What a member says of closed nodes. That one is still empty only a witness knows: another part may have connected to it.
+    /// Returns the disconnected nodes for this member's hello. Only a witness reports a node as empty, since another partition
+    /// may have connected to it.
     pub(crate) fn closed_as_told(&self, is_witness: bool) -> BTreeMap<String, Closed> {
         let is_told = |name: &String, closed: &Closed| match closed {
             Closed::Empty { .. } => is_witness && self.properties().remotes.contains_key(name),
@@ -297,7 +302,8 @@ impl Replica {
         told.map(|(name, closed)| (name.clone(), closed.clone())).collect()
     }
 
-    /// A view begins with what those know who had quorum last. A node is empty only if all of them say so.
+    /// Rebuilds `closed` from the hellos of the members that had quorum last. A node is empty only if all of them report it as
+    /// empty.
     pub(crate) fn take_closed(&mut self, hellos: &BTreeMap<MemberId, Hello>) {
         let newest = hellos.values().map(|hello| hello.quorate_ring).max();
         let last = hellos.values().filter(|hello| Some(hello.quorate_ring) == newest);
@@ -307,8 +313,8 @@ impl Replica {
         let all = told.iter().copied().flatten();
         let kept = all.filter(|(name, closed)| matches!(closed, Closed::Lost(_)) || is_empty(name));
         self.closed = kept.map(|(name, closed)| (name.clone(), closed.clone())).collect();
-        // A member may have closed a connection without quorum. Nobody else knows then what the node was last seen to run.
-        // Only the hellos may decide this: `closed` is not in a copy, so every member must get the same result.
+        // A member may have closed a connection without quorum. No other member then knows what the node was last seen to run.
+        // Only the hellos may decide this: `closed` is not in a state copy, so every member must get the same result.
         let is_held = |name: &String| hellos.values().any(|hello| hello.status.remotes.contains_key(name));
         for (name, closed) in hellos.values().filter_map(|hello| hello.closed.as_ref()).flatten() {
             if matches!(closed, Closed::Lost(_)) && !is_held(name) {
@@ -322,7 +328,7 @@ impl Replica {
         }
     }
 
-    /// Where parts of the cluster tell different things of a node, none of them counts: it is connected to anew.
+    /// Resets each node with conflicting records from several partitions to an unknown state. It is then reconnected.
     pub(crate) fn doubt_disputed_remotes(&mut self) {
         let mut seen: BTreeSet<&String> = self.closed.keys().collect();
         let held = self.hosts.values().flat_map(|record| record.status.remotes.keys());

@@ -26,7 +26,7 @@ fn order(host: u32) -> Execute {
     }
 }
 
-/// A greeting that says nothing of note.
+/// Returns a hello with default values.
 pub(crate) fn greeting() -> Hello {
     hello(1, "boot", HostStatus::default())
 }
@@ -64,7 +64,7 @@ fn replica() -> Replica {
     Replica::new(cib, Lineage::default(), &hosts)
 }
 
-/// All three hosts are here, and a machine is on its way to host2.
+/// Returns a replica with three members, and a VM that is migrating to host2.
 fn migrating() -> Replica {
     let mut replica = replica();
     let hellos = (1..=3).map(|host| (member(host, 1), hello(host, "boot", HostStatus::default()))).collect();
@@ -78,7 +78,7 @@ fn arriving(replica: &Replica) -> Vec<&str> {
     replica.hosts[&HostId(2)].status.arriving.keys().map(String::as_str).collect()
 }
 
-/// The next view, in which host2's daemon is a new one that says this.
+/// Begins the next view, in which a restarted daemon on host2 sends this hello.
 fn greet_anew(replica: &mut Replica, hello: Hello) {
     let mut hellos: BTreeMap<MemberId, Hello> = BTreeMap::from([(member(2, 2), hello)]);
     hellos.insert(member(3, 1), self::hello(3, "boot", HostStatus::default()));
@@ -90,7 +90,7 @@ fn what_may_have_arrived_is_known_after_the_target_s_daemon_forgot_it() {
     let mut known = migrating();
     greet_anew(&mut known, hello(2, "boot", HostStatus::default()));
     assert_eq!(arriving(&known), ["vm1"]);
-    // The new daemon itself learns it from the copy.
+    // The new daemon itself learns of the arrival from the state copy.
     let present = BTreeSet::from([HostId(2), HostId(3)]);
     let shared = known.shared(&present);
     let mut forgetful = replica();
@@ -151,7 +151,7 @@ fn hosts_join_as_off_and_go_with_their_records() {
     assert!(replica.hosts.contains_key(&HostId(3)), "it is here, and what it runs is not forgotten");
 }
 
-/// Host3 fences that run of host2's daemon.
+/// Returns a fencing of that incarnation of host2, executed by host3.
 fn fencing_of_host2(run: Option<u64>) -> FenceStart {
     FenceStart {
         id: "f1".into(),
@@ -226,7 +226,7 @@ fn watchdog() -> FenceDevice {
     }
 }
 
-/// In another part the host may have quorum, and be fed.
+/// The target may have quorum in another partition, and keep feeding its watchdog.
 #[test]
 fn a_watchdog_s_time_proves_nothing_to_a_part_that_is_not_the_majority() {
     for (hosts, stays) in [(vec![1, 3], true), (vec![3], false)] {
@@ -241,7 +241,7 @@ fn a_watchdog_s_time_proves_nothing_to_a_part_that_is_not_the_majority() {
     }
 }
 
-/// Other members tell that a later run of it was with them.
+/// Other members report that they saw a later incarnation of the target.
 #[test]
 fn a_watchdog_s_time_is_waited_out_from_when_the_host_was_heard_last() {
     let later = HostRecord {
@@ -272,7 +272,7 @@ fn a_host_that_was_never_heard_gets_its_name_when_it_is_configured() {
     assert_eq!((replica.hosts[&HostId(4)].uname.as_str(), replica.hosts.len()), ("host4", 4));
 }
 
-/// The record of fencings is bounded, and an operator may delete it.
+/// The fencing history is bounded, and an operator may delete it.
 #[test]
 fn where_nothing_says_how_a_host_is_known_to_be_off_it_may_have_been_waited_for() {
     let mut replica = replica();
@@ -281,7 +281,7 @@ fn where_nothing_says_how_a_host_is_known_to_be_off_it_may_have_been_waited_for(
     assert_eq!(replica.all_waited_out(), BTreeSet::from([HostId(3)]));
 }
 
-/// It ran nothing when its watchdog's time passed, was not reset, and began anew in another part.
+/// The host ran nothing when its watchdog timeout passed, so it was not reset. It then joined another partition.
 #[test]
 fn a_watchdog_s_time_does_not_end_what_began_after_it() {
     let outcome = |waited_out: bool, heard_there: u64| {
@@ -323,7 +323,7 @@ fn a_member_of_an_earlier_term_stays_a_witness_while_a_release_counts_it_as_one(
     assert_eq!(forgotten(false), []);
 }
 
-/// Its daemon was restarted in another part before the device answered.
+/// The target's daemon was restarted in another partition before the device answered.
 #[test]
 fn a_device_ends_every_run_of_the_boot_that_it_fenced() {
     let is_fenced = |agent: &str, seen_boot: &str, proof| {

@@ -1,7 +1,8 @@
 //! Shortens the scheduler's input. With 32 hosts, 31 of a VM's 32 histories are one probe that found nothing.
 //!
-//! Writing and reading those takes most of a decision. For a resource that simply runs, the scheduler needs only their IDs. The input
-//! that is saved gets them back, so that any `crm_simulate` can read it. The simulation checks that both give the same plan.
+//! Writing and reading those takes most of the planning time. For a resource that runs normally, the scheduler needs only their
+//! IDs. They are restored in the saved input, so that any `crm_simulate` can read it. The simulation checks that both give the
+//! same plan.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +18,7 @@ use crate::replica::{HostState, Replica};
 
 type History = CopyOnChange<ResourceHistory>;
 
-/// The histories that an input lacks.
+/// The histories that were left out of a scheduler input.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Absences(Vec<OfHost>);
 
@@ -71,7 +72,7 @@ fn state_of<'c>(cib: &'c Cib, uname: &str) -> Option<Element<'c>> {
 }
 
 impl Absences {
-    /// Divides the hosts' histories. Returns for each host the part of its status that is to be written.
+    /// Splits off the histories that can be left out. Also returns the remaining status of each host that has any.
     pub(crate) fn take(replica: &Replica) -> (Absences, BTreeMap<HostId, HostStatus>) {
         let (steady, mut parts) = (steady(replica), Vec::new());
         // The scheduler judges a migration by the times of later probes at both ends.
@@ -121,7 +122,7 @@ impl Absences {
         (absences, written)
     }
 
-    /// Writes their IDs into the status section.
+    /// Writes the IDs of the omitted histories into the status section.
     pub(crate) fn list(&self, cib: &mut Cib) {
         for host in &self.0 {
             if let Some(state) = state_of(cib, &host.uname).map(Element::node) {
@@ -130,7 +131,7 @@ impl Absences {
         }
     }
 
-    /// Replaces those IDs by the histories.
+    /// Replaces those IDs with the full histories.
     #[must_use]
     pub fn restore(&self, mut cib: Cib) -> Cib {
         let shape = operation::shape(cib.document_mut());

@@ -1,4 +1,4 @@
-//! One `lrm_rsc_op`.
+//! Writes the `lrm_rsc_op` elements of the status section.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ const RC_PENDING: i32 = 193;
 /// The attributes that each `lrm_rsc_op` has, in their order.
 pub(super) type Operation = Shape<16>;
 
-/// An `lrm_rsc_op` of a document.
+/// Registers the attributes of `lrm_rsc_op` with a document.
 pub(super) fn shape(document: &mut Document) -> Operation {
     let attributes = [
         "id",
@@ -40,7 +40,7 @@ pub(super) fn shape(document: &mut Document) -> Operation {
     document.shape("lrm_rsc_op", attributes)
 }
 
-/// What is being done, by the ids of the records that it will leave when it succeeds.
+/// Returns the pending operations as records, by the IDs that they will have when they succeed.
 pub(super) fn pending_of(
     resource: &str,
     history: &ResourceHistory,
@@ -51,8 +51,9 @@ pub(super) fn pending_of(
     recorded.map(|order| (id(order), pending_record(order, uname))).collect()
 }
 
-/// The same of a host that is left alone. Whether what it was told is done nobody can tell: until then what brings a resource up counts as
-/// done, and what takes it down as never begun. A start that counts as under way would be forgotten with old failures (`failure-timeout`).
+/// Like `pending_of`, for a host that is left alone. The outcomes are unknown, so an operation that brings a resource up counts
+/// as done, and one that takes it down as never begun. A pending start would expire together with old failures
+/// (`failure-timeout`).
 pub(super) fn assumed_of(
     resource: &str,
     history: &ResourceHistory,
@@ -69,7 +70,7 @@ pub(super) fn assumed_of(
     pending
 }
 
-/// Appends a record that makes the resource of a migration count as active where it was to arrive.
+/// Appends a record that makes a migrating resource count as started on its target.
 pub(super) fn write_as_started(
     document: &mut Document,
     shape: &Operation,

@@ -1,4 +1,4 @@
-//! The states of remote nodes and guest nodes.
+//! Writes the `node_state` elements of remote nodes and guest nodes.
 
 use hafen_cib::Cib;
 use hafen_protocol::message::HostStatus;
@@ -9,7 +9,7 @@ use hafen_scheduler::joined::{DOUBTED, MANAGED};
 use super::{ORIGIN, operation, write_attributes, write_history};
 use crate::replica::{HostState, Replica, Standing};
 
-/// Adds them to the status section.
+/// Adds the states of all remote nodes and guest nodes to the status section.
 pub(crate) fn write_remotes(cib: &mut Cib, replica: &Replica) {
     let managed = replica.managed_remotes();
     let nothing = HostStatus::default();
@@ -28,13 +28,13 @@ pub(crate) fn write_remotes(cib: &mut Cib, replica: &Replica) {
                 DOUBTED.clone_into(&mut said[1].1);
                 let attributes = last.map(|last| last.status.attributes.clone()).unwrap_or_default();
                 let mut status = HostStatus { attributes, ..HostStatus::default() };
-                // Only a connection lets it leave in good order.
+                // A clean shutdown needs a connection.
                 status.attributes.remove("shutdown");
                 write_state(cib, name, &said, &status, false);
             }
         }
     }
-    // What ran on a node that was taken out of the configuration is left alone, unless it has ended with its container.
+    // The resources of a node that was removed from the configuration are left alone, unless they have ended with its container.
     for (name, closed) in replica.closed.iter().filter(|(name, _)| !managed.contains(name.as_str())) {
         if let Closed::Lost(last) = closed
             && last.link.container.is_none()
@@ -44,7 +44,8 @@ pub(crate) fn write_remotes(cib: &mut Cib, replica: &Replica) {
     }
 }
 
-/// `left_alone`: no daemon speaks for it now, as for a host whose daemon is away.
+/// Writes one node's state, with the additional attributes in `said`. `left_alone` puts it into maintenance because no daemon
+/// manages it, like a host without a daemon.
 fn write_state(cib: &mut Cib, name: &str, said: &[(&str, String)], status: &HostStatus, left_alone: bool) {
     let section = cib.status_or_new();
     let document = cib.document_mut();

@@ -1,4 +1,4 @@
-//! The section as text.
+//! Tests of the generated status section.
 
 use std::collections::BTreeMap;
 
@@ -59,7 +59,7 @@ fn written(host_state: &HostState, status: &HostStatus) -> Cib {
     cib
 }
 
-/// The ids of a status are not those of a configuration: each host has its own.
+/// Finds an element of the status by ID. Unlike in the configuration, each host may use the same IDs.
 fn by_id<'a>(cib: &'a Cib, id: &str) -> Option<hafen_cib::Element<'a>> {
     cib.status()?.descendants().find(|element| element.attribute("id") == Some(id))
 }
@@ -163,7 +163,7 @@ fn each_standing_has_its_place() {
     assert_eq!(written(&HostState::Unseen, &status).node_states().count(), 0);
 }
 
-/// A host that asked to leave and was lost before it did is as unclean as another: what it ran may run.
+/// A host that is lost during its shutdown is unclean like any other, because its resources may still run.
 #[test]
 fn a_host_that_is_lost_while_it_leaves_is_fenced() {
     let mut status = HostStatus::default();
@@ -175,8 +175,8 @@ fn a_host_that_is_lost_while_it_leaves_is_fenced() {
     assert!(by_id(&cib, "dummy_last_0").is_some());
 }
 
-/// Without fencing a host that is not a full member counts as running nothing; one whose daemon is only away for a moment
-/// still runs what it ran.
+/// Without fencing, the scheduler takes a host that is not a full member for empty. But a host whose daemon is briefly away still
+/// runs its resources.
 #[test]
 fn what_runs_on_a_host_that_is_left_alone_starts_nowhere_else() {
     let mut active = HostStatus::default();
@@ -212,13 +212,13 @@ fn what_runs_on_a_host_that_is_left_alone_starts_nowhere_else() {
     }
 }
 
-/// A resource whose failures are forgotten after half a minute.
+/// A configuration with a resource whose failures expire after half a minute.
 const FORGETFUL: &str = r#"<cib have-quorum="1"><configuration><crm_config/><nodes><node id="1" uname="node1"/>
 <node id="2" uname="node2"/></nodes><resources><primitive id="dummy" class="ocf" provider="pacemaker" type="Dummy">
 <meta_attributes id="m"><nvpair id="m-f" name="failure-timeout" value="30s"/></meta_attributes></primitive></resources>
 <constraints/></configuration><status/></cib>"#;
 
-/// With `failure-timeout` old records without a result are forgotten: the start of a host that nobody hears must not be one of them.
+/// With `failure-timeout`, old records without a result expire. A pending start on a host without a daemon must not.
 #[test]
 fn what_may_have_started_on_a_host_that_is_left_alone_starts_nowhere_else() {
     let mut starting = HostStatus::default();
@@ -243,7 +243,7 @@ fn what_may_have_started_on_a_host_that_is_left_alone_starts_nowhere_else() {
     }
 }
 
-/// The host that sent it is gone, and with it what it knew.
+/// The migration's source is gone, and its records with it.
 #[test]
 fn what_failed_to_arrive_is_looked_for_when_the_failure_has_expired() {
     let mut target = HostStatus::default();
@@ -260,7 +260,7 @@ fn what_failed_to_arrive_is_looked_for_when_the_failure_has_expired() {
     assert!(plan.actions.iter().any(|action| action.operation_key() == "dummy_monitor_0"), "{plan:?}");
 }
 
-/// Else a host that lost quorum while a machine came to it would not stop that machine.
+/// Otherwise a host that lost quorum while a VM migrated to it would not stop that VM.
 #[test]
 fn whether_something_arrived_is_asked_where_the_host_that_sent_it_is_away() {
     let mut migrate_to = order("migrate_to", 0, 4, 0);
@@ -273,7 +273,7 @@ fn whether_something_arrived_is_asked_where_the_host_that_sent_it_is_away() {
     ended(&mut target, &order("monitor", 0, 2, 7), 7);
     history::record_arriving(&mut target, &migrate_to);
     let lost = HostState::Unclean { cause: "lost".into() };
-    // What was deleted would never be probed, so it counts as found.
+    // A deleted resource would never be probed, so it counts as found.
     for (host_state, id, is_known) in
         [(HostState::Member, "dummy", true), (lost.clone(), "dummy", false), (lost, "other", true)]
     {
@@ -304,7 +304,7 @@ fn tickets_are_kept_and_nothing_else() {
     assert!(by_id(&cib, "t").is_some());
 }
 
-/// Else it would be let go with all that runs there, as a host in maintenance is.
+/// Otherwise it would be shut down with its resources still running, like a host in maintenance.
 #[test]
 fn a_host_leaves_only_once_it_has_joined() {
     let mut status = HostStatus::default();

@@ -1,5 +1,5 @@
-//! How snapshots and records of the log look as bytes. Every piece carries a checksum; a log's checksums are chained,
-//! so that a record of another generation or of an earlier life of the file never counts.
+//! The on-disk format of snapshots and log records. Each has a checksum. A log's checksums are chained, so that a record from
+//! another generation, or from earlier content of the file, is never accepted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ const SNAPSHOT_MAGIC: &[u8; 8] = b"HAFSNAP1";
 const SNAPSHOT_HEADER_BYTES: usize = 8 + 8 + 16;
 /// Length of the payload, checksum.
 const RECORD_HEADER_BYTES: usize = 4 + 16;
-/// No record is longer; a longer change is stored as a snapshot.
+/// Limit of a record's size. A larger change is stored as a snapshot.
 pub(super) const RECORD_BYTES_MAXIMUM: usize = 4 << 20;
 
 /// A whole state on disk.
@@ -24,13 +24,13 @@ pub(super) const RECORD_BYTES_MAXIMUM: usize = 4 << 20;
 pub(super) struct Snapshot {
     pub(super) lineage: Lineage,
     pub(super) promised_term: u64,
-    /// The configured hosts, where they are known.
+    /// The configured hosts, if they are known.
     #[serde(default)]
     pub(super) hosts: Option<BTreeMap<HostId, String>>,
-    /// What ran on several hosts at once.
+    /// The alarms for resources that ran on several hosts at once.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) alarms: Vec<Alarm>,
-    /// The fencings on record, the oldest first.
+    /// The fencing history, the oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) fencings: Vec<FenceEntry>,
     /// The other hosts that were shut down cleanly.
@@ -43,20 +43,20 @@ pub(super) struct Snapshot {
 /// One entry of the log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Record {
-    /// The first of each log: the state that it goes on from.
+    /// The first record of each log, which identifies the state that the log starts from.
     Base { lineage: Lineage, promised_term: u64, digest: String },
     /// A change of the configuration.
     Change(ChangeRecord),
-    /// No coordinator of a lower term is followed any more.
+    /// A promise not to follow a coordinator of a lower term.
     Promise { term: u64 },
 }
 
-/// A change of the configuration as the log keeps it.
+/// A configuration change in the log.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangeRecord {
-    /// Under which term and coordinator it was made.
+    /// The term and the coordinator of the change.
     pub lineage: Lineage,
-    /// The patchset as XML; nothing where the change only opens a term.
+    /// The patchset as XML, or `None` if the CIB is unchanged, as when a term is opened.
     pub patchset: Option<String>,
     /// The digest of the state that it starts from.
     pub base_digest: String,
@@ -88,7 +88,6 @@ impl Chain {
     }
 }
 
-/// The bytes of a snapshot's file.
 pub(super) fn encode_snapshot(snapshot: &Snapshot) -> Vec<u8> {
     let payload = to_json(snapshot);
     let mut bytes = Vec::with_capacity(SNAPSHOT_HEADER_BYTES + payload.len());
@@ -99,7 +98,7 @@ pub(super) fn encode_snapshot(snapshot: &Snapshot) -> Vec<u8> {
     bytes
 }
 
-/// Reads a snapshot's file.
+/// Parses a snapshot file, and verifies its length and checksum.
 pub(super) fn decode_snapshot(bytes: &[u8]) -> Result<Snapshot, String> {
     let (header, payload) =
         bytes.split_at_checked(SNAPSHOT_HEADER_BYTES).ok_or("it is shorter than its header")?;
@@ -116,7 +115,7 @@ pub(super) fn decode_snapshot(bytes: &[u8]) -> Result<Snapshot, String> {
     serde_json::from_slice(payload).map_err(|error| format!("it cannot be read: {error}"))
 }
 
-/// The bytes of a record that follows `chain`, and the chain after it; `None` when it is too long for the log.
+/// Encodes a record that follows `chain`. Returns its bytes and the next chain, or `None` if it is too large for the log.
 pub(super) fn encode_record(record: &Record, chain: Chain) -> Option<(Vec<u8>, Chain)> {
     let payload = to_json(record);
     if payload.len() > RECORD_BYTES_MAXIMUM {
@@ -130,8 +129,7 @@ pub(super) fn encode_record(record: &Record, chain: Chain) -> Option<(Vec<u8>, C
     Some((bytes, next))
 }
 
-/// Reads a log up to its end or to the first byte that is not as it was written. The second part says what was left
-/// out, if anything.
+/// Parses a log up to its end or its first damaged record. Also returns a note on what was dropped, if anything.
 pub(super) fn decode_log(generation: u64, bytes: &[u8]) -> (Vec<Record>, Option<String>) {
     let mut records = Vec::new();
     let mut chain = Chain::of_generation(generation);

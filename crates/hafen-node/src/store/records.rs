@@ -7,9 +7,9 @@ use hafen_protocol::HostId;
 use super::{Alarm, FenceEntry, Store, StoredState};
 
 impl Store {
-    /// Stores what ran on several hosts at once, and the fencings on record, unless that is what is stored.
+    /// Stores the alarms and the fencing history, if they have changed.
     pub fn keep_records<S: StoredState>(&mut self, alarms: &[Alarm], fencings: &[FenceEntry], state: &S) {
-        // An entry never changes.
+        // Entries never change, so comparing the length and the last ID is enough.
         let newest = |all: &[FenceEntry], id: &str| all.last().is_none_or(|entry| entry.start.id == id);
         let id = fencings.last().map_or("", |entry| &entry.start.id);
         let is_known = self.fencings.len() == fencings.len() && newest(&self.fencings, id);
@@ -26,7 +26,7 @@ impl Store {
         &self.clean_hosts
     }
 
-    /// Stores them, if they have changed.
+    /// Stores the hosts that were shut down cleanly, if they have changed.
     pub fn keep_clean_hosts<S: StoredState>(&mut self, hosts: BTreeSet<HostId>, state: &S) {
         if self.clean_hosts != hosts {
             self.clean_hosts = hosts;

@@ -1,4 +1,4 @@
-//! What a restarted daemon makes of the files that it finds.
+//! Recovers the state from the store's files when a daemon starts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,31 +10,31 @@ use super::format::{ChangeRecord, Record, decode_log, decode_snapshot};
 use crate::api::StoredFiles;
 use crate::replica::FenceEntry;
 
-/// What was on disk.
+/// The data that was recovered from disk.
 #[derive(Debug, Clone)]
 pub struct Recovered<S> {
-    /// The state after everything that could be read.
+    /// The state after all readable changes.
     pub state: S,
-    /// Under which term and coordinator its last change was made.
+    /// The term and the coordinator of its last change.
     pub lineage: Lineage,
     /// The highest term that this host has promised.
     pub promised_term: u64,
-    /// The configured hosts, where they are known.
+    /// The configured hosts, if they are known.
     pub hosts: Option<BTreeMap<HostId, String>>,
-    /// What ran on several hosts at once.
+    /// The alarms for resources that ran on several hosts at once.
     pub alarms: Vec<Alarm>,
-    /// The fencings on record, the oldest first.
+    /// The fencing history, the oldest first.
     pub fencings: Vec<FenceEntry>,
     /// The other hosts that were shut down cleanly.
     pub clean_hosts: BTreeSet<HostId>,
-    /// Something that was written is unreadable although it may have been reported durable: this host may have
-    /// forgotten what it had acknowledged.
+    /// Whether a snapshot was unreadable, or a logged change did not apply. This host may then have lost changes that it had
+    /// acknowledged. A log record that is torn or has a wrong checksum does not set this.
     pub damaged: bool,
-    /// What was left out, and why, in sentences.
+    /// Messages on what was skipped, and why.
     pub notes: Vec<String>,
 }
 
-/// A file of the store by its name.
+/// The kind and number of a store's file, parsed from its name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum FileKind {
     Snapshot(u64),
@@ -71,12 +71,12 @@ impl FileKind {
     }
 }
 
-/// At most 15 digits, so that counting on from a number that somebody made up cannot overflow.
+/// Parses at most 15 digits, so that incrementing the number from a bogus file name cannot overflow.
 fn number_of(text: &str) -> Option<u64> {
     (text.len() <= 15 && text.bytes().all(|byte| byte.is_ascii_digit())).then(|| text.parse().ok())?
 }
 
-/// The result, and the generation that it was read from.
+/// Returns the recovered data, and the generation of its snapshot, if there is one.
 pub(super) fn read<S: StoredState>(
     files: &StoredFiles,
     initial: impl FnOnce() -> Result<S, String>,
@@ -133,8 +133,8 @@ pub(super) fn read<S: StoredState>(
     Ok((recovered, None))
 }
 
-/// Applies the log of the snapshot's generation, and goes on with later ones (whose snapshots were damaged) as long
-/// as each begins where the one before it ended.
+/// Applies the log of the snapshot's generation. Continues with later logs, whose snapshots were damaged, as long as each begins
+/// where the previous one ended.
 fn replay<S: StoredState>(
     recovered: &mut Recovered<S>,
     mut digest: String,

@@ -1,4 +1,4 @@
-//! The store on a disk that forgets what was not synced.
+//! Tests of the store on a simulated disk that loses unsynced data.
 
 use std::collections::BTreeSet;
 
@@ -35,14 +35,14 @@ fn sequence(mut seed: u64) -> impl FnMut() -> u64 {
     }
 }
 
-/// What a host has done since its store was recovered, and what it was told.
+/// A host under test, with a model of the states that a recovery may return.
 struct Host {
     disk: SimulatedDisk,
     store: Store,
-    /// What was given and what recoveries found, oldest first: the ticket, the state and the promise after it. The first one
-    /// must never be lost; each of the others may come back.
+    /// The written and recovered states, oldest first, each with its ticket and promised term. The first must never be lost, and
+    /// a recovery may return any of the others.
     given: Vec<(Ticket, Lines, u64)>,
-    /// What a daemon that was killed had given, and the next one did not find: its files were removed, and come back if the power
+    /// The states that a killed daemon wrote and the next one did not find. Their files were removed, but reappear if the power
     /// fails before the directory is synced.
     removed: Vec<(Ticket, Lines, u64)>,
     now: Now,
@@ -91,7 +91,7 @@ impl Host {
         let state = Lines(format!("lines of copy{}", self.counter));
         let lineage = Lineage { term: self.counter, host: 2 };
         let ticket = self.store.install_copy(&state, lineage, 0, &BTreeMap::new());
-        // Whoever has changes of a term follows none before it.
+        // A host that has changes of a term follows no earlier term.
         self.given.push((ticket, state, promised.max(lineage.term)));
     }
 
@@ -121,18 +121,18 @@ impl Host {
         self.store.handle_timeout(self.now, &state);
     }
 
-    /// The power fails, and the host starts again.
+    /// Simulates a power cut and a restart.
     fn crash(&mut self, random: &mut dyn FnMut() -> u64) {
         self.disk.crash(random);
         let removed = std::mem::take(&mut self.removed);
         self.given.extend(removed);
         self.restart();
-        // What is not there now is gone for good.
+        // Files that are missing after the crash cannot reappear.
         self.removed.clear();
     }
 
-    /// Recovers, and checks that nothing durable is gone and that what is there was given at some time. What it
-    /// found is not durable before the store says so: the next crash may bring back what was before it.
+    /// Recovers, and checks that no durable state is lost, and that the recovered one was written at some time. The recovered
+    /// state is not durable until the store reports it, so the next crash may bring back an earlier one.
     fn restart(&mut self) {
         let (store, recovered) =
             Store::recover(&self.disk.files(), || Lines::parse("lines")).expect("recovers");
@@ -152,7 +152,7 @@ impl Host {
     }
 }
 
-/// One step of a host's life, from a random number.
+/// Performs one random action on a host.
 fn step(host: &mut Host, random: &mut dyn FnMut() -> u64) {
     match random() % 24 {
         0..8 => host.change(),
@@ -239,7 +239,7 @@ proptest! {
     }
 }
 
-/// A daemon is killed after a snapshot got its name and before the directory was synced, and the next one finds the disk full.
+/// A daemon is killed between the rename of a snapshot and the sync of the directory, and the next one finds the disk full.
 #[test]
 fn a_snapshot_whose_name_may_be_lost_does_not_replace_the_one_before_it() {
     for seed in 0..500 {
@@ -345,7 +345,7 @@ fn a_failed_disk_is_left_alone_and_tried_again() {
     let failed = host.store.completed(host.now, append, Err(StorageError::Full));
     assert_eq!(failed, Some(Progress::Failed("no space left on the disk".into())));
     assert_eq!(host.store.poll_timeout(), None, "not while effects are in flight");
-    // Even a sync that claims to have succeeded proves nothing now.
+    // After the failed append, even a successful sync proves nothing.
     assert_eq!(host.store.completed(host.now, sync, Ok(())), None);
     assert!(!host.store.is_durable());
     host.change();
@@ -361,7 +361,7 @@ fn a_failed_disk_is_left_alone_and_tried_again() {
     assert_eq!(recovered.state, state);
 }
 
-/// The same with the real state: patchsets of a CIB, recovered from the log alone.
+/// Tests the store with a real CIB, which is recovered from the patchsets in the log alone.
 #[test]
 fn a_cib_comes_back_from_its_patchsets() {
     use hafen_cib::{Cib, Patchset};

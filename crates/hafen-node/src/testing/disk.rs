@@ -1,16 +1,16 @@
-//! A disk that forgets what was not synced.
+//! A simulated disk that loses unsynced data in a crash.
 //!
-//! It keeps apart what programs see and what a power cut leaves. A file's contents last from its `Sync` on, its
-//! directory entry from the `SyncDirectory` on; until then a crash keeps, drops, tears or reorders each of them.
+//! It tracks the visible and the durable state separately. A file's contents are durable after its `Sync`, and its directory
+//! entry after a `SyncDirectory`. Until then, a crash may keep, drop, tear or reorder each change.
 
 use std::collections::BTreeMap;
 
 use crate::api::{StorageEffect, StorageError, StoredFiles};
 
-/// Data is kept or lost in pieces of this size. Real disks have 512 bytes; less tears small files too.
+/// Data is kept or lost in pieces of this size. Real disks use 512 bytes, but a smaller size also tears small files.
 pub const SECTOR_BYTES: usize = 32;
 
-/// A change of the directory that no `SyncDirectory` has made lasting.
+/// A directory change that no `SyncDirectory` has made durable yet.
 #[derive(Debug, Clone)]
 enum EntryChange {
     Create { name: String, inode: u64 },
@@ -18,12 +18,12 @@ enum EntryChange {
     Remove { name: String },
 }
 
-/// A file's contents, as seen and as lasting.
+/// A file's visible and durable contents.
 #[derive(Debug, Clone, Default)]
 struct Inode {
     live: Vec<u8>,
     durable: Vec<u8>,
-    /// Bytes at the beginning that no write since the last sync has touched.
+    /// Length of the prefix that no write has touched since the last sync.
     untouched: usize,
 }
 
@@ -38,16 +38,15 @@ pub struct SimulatedDisk {
 }
 
 impl SimulatedDisk {
-    /// An empty disk.
     #[must_use]
     pub fn new() -> SimulatedDisk {
         SimulatedDisk::default()
     }
 
-    /// Carries out an effect.
+    /// Executes an effect.
     ///
     /// # Errors
-    /// What a file system would refuse: a file that is not there.
+    /// Fails if the effect needs a file that does not exist.
     pub fn apply(&mut self, effect: &StorageEffect) -> Result<(), StorageError> {
         match effect {
             StorageEffect::Write { file, bytes } => {
@@ -87,7 +86,7 @@ impl SimulatedDisk {
         Ok(())
     }
 
-    /// Carries out a part of a write or an append, as a full or failing disk does before it reports the error.
+    /// Executes part of a write or an append, as a full or failing disk does before it reports the error.
     pub fn apply_partly(&mut self, effect: &StorageEffect, random: &mut dyn FnMut() -> u64) {
         let part =
             |bytes: &[u8], random: &mut dyn FnMut() -> u64| bytes[..below(random, bytes.len() + 1)].to_vec();
@@ -104,7 +103,7 @@ impl SimulatedDisk {
         debug_assert!(done.is_ok(), "writing creates what is missing");
     }
 
-    /// Cuts the power: keeps what was synced, and of the rest what `random` lets live.
+    /// Simulates a power cut. Synced data survives, and `random` decides about the rest.
     pub fn crash(&mut self, random: &mut dyn FnMut() -> u64) {
         let mut pending = std::mem::take(&mut self.pending);
         if random().is_multiple_of(4) {
@@ -131,7 +130,7 @@ impl SimulatedDisk {
         }
     }
 
-    /// What a program that lists the directory now reads.
+    /// Returns the visible files with their contents.
     #[must_use]
     pub fn files(&self) -> StoredFiles {
         let contents =
@@ -139,19 +138,18 @@ impl SimulatedDisk {
         self.live.iter().map(|(name, inode)| (name.clone(), contents(inode))).collect()
     }
 
-    /// How many bytes the files hold.
+    /// Returns the total size of the visible files.
     #[must_use]
     pub fn used_bytes(&self) -> usize {
         self.live.values().filter_map(|inode| self.inodes.get(inode)).map(|inode| inode.live.len()).sum()
     }
 
-    /// Whether the file is there.
     #[must_use]
     pub fn contains(&self, file: &str) -> bool {
         self.live.contains_key(file)
     }
 
-    /// Overwrites a file behind the programs' back, lastingly: damage that no sync prevents.
+    /// Overwrites a file's visible and durable contents, to simulate corruption that no sync prevents.
     pub fn damage(&mut self, file: &str, bytes: &[u8]) {
         let inode = self.inode_or_new(file);
         inode.live = bytes.to_vec();
@@ -204,7 +202,7 @@ impl SimulatedDisk {
 }
 
 impl Inode {
-    /// What a crash leaves of the contents.
+    /// Returns the contents that survive a crash.
     fn after_crash(&self, random: &mut dyn FnMut() -> u64) -> Vec<u8> {
         let untouched = self.untouched.min(self.durable.len()).min(self.live.len());
         let longest = self.live.len().max(self.durable.len());

@@ -1,20 +1,20 @@
-//! Mistakes that a node can be given, to see that the simulation catches them or that the ledger makes them harmless. Only a
+//! Deliberate bugs (mutants) for a node, to test that the simulation catches them or that the ledger makes them harmless. Only a
 //! build with the feature `mistakes` has them.
 
 use crate::Node;
 
-/// A mistake.
+/// A deliberate bug.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mistake {
-    /// What a plan leaves undone, or what aborts it, is not planned for afterwards.
+    /// No new plan follows one that has ended or was aborted.
     ForgetToPlanAgain,
     /// A host that has just booted fences others before it has seen its cluster.
     FenceAfterBoot,
     /// A change is acknowledged when the coordinator alone has it on its disk.
     AcknowledgeAlone,
-    /// Members wait for a daemon that hangs for as long as it hangs.
+    /// Members wait indefinitely for a hung daemon.
     WaitForTheHanging,
-    /// What follows a copy is taken for saved when the copy arrives.
+    /// The changes that follow a state copy count as stored as soon as the copy is.
     CountCopyAsSaved,
     /// After a broken migration the target's copy is resumed before the source's is destroyed.
     ResumeTooEarly,
@@ -22,7 +22,7 @@ pub enum Mistake {
     TrustClosedConnections,
     /// While any operation is in flight, plans only fence.
     WaitForAll,
-    /// Every order is admitted, and the history says what a leaving host runs.
+    /// Every order is admitted, and the history decides what a leaving host runs.
     NoLedger,
     /// Each plan loses a random edge.
     DropEdge,
@@ -33,13 +33,13 @@ pub enum Mistake {
 }
 
 impl Node {
-    /// Gives this node a mistake.
+    /// Enables a deliberate bug in this node.
     #[cfg(feature = "mistakes")]
     pub fn give(&mut self, mistake: Mistake) {
         self.mistake = Some(mistake);
     }
 
-    /// Whether this node makes that mistake.
+    /// Whether that deliberate bug is enabled.
     pub(crate) fn makes(&self, mistake: Mistake) -> bool {
         cfg!(feature = "mistakes") && self.mistake == Some(mistake)
     }

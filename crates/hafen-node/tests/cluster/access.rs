@@ -1,4 +1,4 @@
-//! Users whom access control lists restrict.
+//! Tests users who are restricted by access control lists.
 
 use hafen_cib::Cib;
 use hafen_cib::acl::User;
@@ -10,8 +10,8 @@ use hafen_protocol::client::{AttributeMode, Edit, Reply, Request};
 use crate::world::World;
 use crate::{property, settled};
 
-/// Ann reads all but passwords and sets maintenance-mode, the roles of resources and the attribute `ok` of hosts; nobody else may
-/// do anything.
+/// A CIB with ACLs. Ann may read everything except passwords, and may write `maintenance-mode` and the attribute `ok`. The group
+/// `ops` may write the status section. Other users have no rights.
 const GUARDED: &str = r#"<cib validate-with="pacemaker-4.0" admin_epoch="0" epoch="1" num_updates="0"><configuration>
 <crm_config><cluster_property_set id="o"><nvpair id="o1" name="enable-acl" value="true"/>
 <nvpair id="o2" name="stonith-enabled" value="false"/></cluster_property_set></crm_config><nodes/><resources>
@@ -103,7 +103,7 @@ fn a_user_changes_what_the_lists_permit() {
     refused(&mut world, &bob, property("maintenance-mode", "false"));
     let seen = ask(&mut world, &ann, Request::Cib { status: false });
     let Reply::Xml { xml } = seen else { panic!("{seen:?}") };
-    // All that ann sees, put in the place of all: what she does not see would go.
+    // Replacing the whole CIB with ann's view of it would delete the parts that she cannot see.
     let whole = Request::Change {
         edits: vec![Edit::ReplaceAll { xml }],
         without_quorum: false,
@@ -112,7 +112,7 @@ fn a_user_changes_what_the_lists_permit() {
     };
     let (message, hint) = refused_with_hint(&mut world, &ann, whole);
     assert!(message.ends_with("change vm1") && hint.ends_with("nvpair[@id='vm1-p']"), "{message}: {hint}");
-    // The lists count from the moment that they are enabled, and until they are not.
+    // The ACLs apply only while they are enabled.
     let off = world.ask(2, property("enable-acl", "false"));
     world.until("an answer", |world| world.replies.contains_key(&off));
     assert_eq!(ask(&mut world, &bob, property("maintenance-mode", "false")), Reply::Done { note: None });
@@ -162,7 +162,7 @@ fn who_changed_it_last_is_the_nodes_to_say() {
     let change = Request::Change { edits, without_quorum, origin, written };
     assert_eq!(ask(&mut world, &user("ann", "x"), change), Reply::Done { note: None });
     assert_eq!(signed(&world), ["then", "host2", "a tool", "ann"]);
-    // What a client writes there itself does not count.
+    // Values that a client writes into these attributes are ignored.
     let xml = world.node(2).replica().cib().to_xml();
     let forged =
         xml.replace("update-user=\"ann\"", "update-user=\"bob\"").replace("value=\"true\"", "value=\"yes\"");

@@ -1,4 +1,4 @@
-//! What ran on two hosts at once is told until somebody has seen to it.
+//! Tests that a resource that ran on two hosts at once raises an alarm, which stays until a user acknowledges it.
 
 use hafen_protocol::client::{FenceOutcome, Reply, Request, StatusReport};
 use hafen_protocol::message::{Message, Operator};
@@ -20,7 +20,8 @@ fn acknowledge(alarms_of: Option<&str>, fencings_of: Option<&str>) -> Request {
     }
 }
 
-/// Three hosts of which one was cut off and went on running vm1; a human said that it was off. Then the network is whole again.
+/// Makes vm1 run twice: one of three hosts is cut off and keeps running it, and a user wrongly confirms that the host is off.
+/// Then the network is repaired.
 fn run_twice() -> World {
     let policy = r#"<nvpair id="policy" name="no-quorum-policy" value="freeze"/></cluster_property_set>"#;
     let machines = MACHINES.replacen("</cluster_property_set>", policy, 1);
@@ -60,7 +61,7 @@ fn what_ran_twice_is_told_by_all_until_somebody_acknowledges_it() {
     for host in [2, 3] {
         assert_eq!(alarm(&world.status(host)), &first);
     }
-    // Another one coordinates, and later all hosts lose their power.
+    // The alarm survives a change of coordinator, and a power loss of all hosts.
     let coordinator = (1..=3).find(|&host| world.node(host).is_coordinator()).expect("one coordinates");
     world.kill_daemon(HostId(coordinator));
     world.pass(1_000);
@@ -87,7 +88,7 @@ fn what_ran_twice_is_told_by_all_until_somebody_acknowledges_it() {
     (1..=3).for_each(|host| assert!(world.status(host).alarms.is_empty(), "host{host}"));
 }
 
-/// Without fencing another host takes over what a lost daemon ran.
+/// Without fencing, another host takes over the resources of a host whose daemon is lost.
 #[test]
 fn what_ended_while_its_daemon_was_away_did_not_run_twice_and_nothing_is_stopped_for_it() {
     let sticky = r#"<constraints/><rsc_defaults><meta_attributes id="d"><nvpair id="d1" name="resource-stickiness" value="1"/>
@@ -117,7 +118,7 @@ fn what_ended_while_its_daemon_was_away_did_not_run_twice_and_nothing_is_stopped
     }
 }
 
-/// The same where the daemon missed the end of the start, and tells it when it is back.
+/// Like the previous test, but the daemon misses the end of the start, and reports it after its restart.
 #[test]
 fn a_start_that_is_told_late_is_looked_at_before_it_raises_an_alarm() {
     let machines = MACHINES.replace(r#"value="true""#, r#"value="false""#);
@@ -164,7 +165,7 @@ fn a_failed_fencing_is_no_trouble_any_more_when_the_host_is_back() {
     world.boot(HostId(3));
     world.until("three", |world| all_synchronised(world, &[1, 2, 3]));
     assert_eq!(world.status(1).fencings, Vec::<String>::new());
-    // The device is: nobody knows that it would work the next time.
+    // The warning about the device stays, because the device may fail again.
     let is_told = |world: &mut World| {
         world.status(2).warnings.iter().any(|line| line.contains("the fence device switch failed"))
     };
@@ -203,7 +204,7 @@ fn a_fencing_that_nobody_can_do_ends_with_the_reason() {
 
 #[test]
 fn hosts_of_the_release_before_understand_what_is_said() {
-    // Of a message an older release reads the fields that it knows; what it says lacks the others.
+    // An older release reads only the fields that it knows, and its own messages lack the others.
     let old = r#"{"Operator":{"Replan":{"cause":"alice"}}}"#;
     let read: Message = serde_json::from_str(old).expect("read");
     let Message::Operator(Operator::Replan { acknowledged: None, .. }) = &read else { panic!("{read:?}") };
@@ -213,7 +214,7 @@ fn hosts_of_the_release_before_understand_what_is_said() {
     assert!(matches!(read, Message::Operator(Operator::ConfirmOff { run: None, .. })), "{read:?}");
 }
 
-/// A member says something that waited for its turn.
+/// Sends a message from `host`, as if it had been queued for a while.
 fn say(world: &mut World, host: u32, message: &Message) {
     let node = world.node(host);
     let (from, view) = (node.me(), node.membership().view.as_ref().expect("a view").id());

@@ -1,4 +1,4 @@
-//! Transient attributes as attrd keeps them.
+//! Tests transient attributes, which behave as with attrd.
 
 use hafen_protocol::HostId;
 use hafen_protocol::client::{AttributeMode, AttributeReport, Edit, Reply, Request};
@@ -19,7 +19,7 @@ fn query(world: &mut World, name: &str) -> Vec<AttributeReport> {
     }
 }
 
-/// What counts: the value in a host's status, as another member knows it.
+/// Returns the effective value of an attribute: the one in the host's status, as host2 sees it.
 fn counts(world: &World, host: u32, name: &str) -> Option<String> {
     world.node(2).replica().hosts[&HostId(host)].status.attributes.get(name).cloned()
 }
@@ -148,7 +148,7 @@ fn a_failure_that_a_new_definition_makes_void_is_forgotten_once() {
     world.until("all run", |world| {
         settled(world, 1) && world.runs(1, "vm1") | world.runs(2, "vm1") | world.runs(3, "vm1")
     });
-    // Looked at afresh, it is found running: on record as what was not expected.
+    // The new probe finds it running, which is recorded as an unexpected result.
     world.ask(1, Request::Cleanup { resource: "vm1".to_string(), host: None, failures: None });
     world.pass(2_000);
     world.until("settled", |world| settled(world, 1));

@@ -26,7 +26,7 @@ fn with_replicas(replicas: u32) -> World {
     world
 }
 
-/// What was done to the bundle's parts, but for monitors.
+/// Returns the operations that ran on the bundle's parts, except monitors.
 fn done(world: &World) -> Vec<String> {
     let of_bundle = world
         .ran
@@ -121,7 +121,7 @@ fn no_replica_is_promoted_while_a_container_may_run_on_a_remote_node_that_nobody
     };
     assert!(world.agents.on_remotes.contains("box-podman-1@far"), "{}", world.story());
     assert_eq!(promoted(&world), ["promote db@box-1"], "{}", world.story());
-    // Nobody is left who knows the node. Its connection cannot start before host1 is probed.
+    // After this, no daemon knows the state of the remote node. Its connection cannot start until host1 is probed.
     (2..=3).for_each(|host| world.kill_daemon(HostId(host)));
     world.power_off(HostId(1));
     (2..=3).for_each(|host| world.start_daemon(HostId(host)));

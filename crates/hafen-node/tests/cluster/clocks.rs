@@ -1,4 +1,4 @@
-//! A step of the wall clock changes no decision.
+//! Tests that a jump of the wall clock changes no decision.
 
 use hafen_node::api::Input;
 use hafen_protocol::client::{Edit, Reply, Request};
@@ -15,7 +15,7 @@ fn step_clock(world: &mut World, step_ms: i64) {
     world.epoch_ms = world.epoch_ms.saturating_add_signed(step_ms);
 }
 
-/// Causes a plan, as any change does.
+/// Sets a meta attribute of `c`. Like any change, this triggers a new plan.
 fn set_meta(world: &mut World, name: &str, value: &str) {
     change(world, Edit::ResourceMeta { resource: "c".into(), name: name.into(), value: Some(value.into()) });
     world.pass(1_000);
@@ -89,7 +89,7 @@ fn a_remote_node_is_tried_again_at_the_usual_intervals() {
     assert!((8..=11).contains(&tries), "one in 30 s: {tries}\n{}", world.story());
 }
 
-/// Causes a plan, and waits 5 s.
+/// Triggers a new plan, and waits 5 s.
 fn set_meta_of_vm(world: &mut World, round: u32) {
     let (resource, name, value) = ("vm2".into(), "comment".into(), Some(round.to_string()));
     crate::joined::change(world, vec![Edit::ResourceMeta { resource, name, value }]);

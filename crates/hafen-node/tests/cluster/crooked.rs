@@ -1,4 +1,4 @@
-//! Crooked ways that once went wrong.
+//! Regression tests for unusual sequences of events.
 
 use std::collections::BTreeMap;
 
@@ -139,7 +139,7 @@ fn a_daemon_that_was_killed_while_it_left_stays_when_it_is_started_again() {
     assert!(all_synchronised(&world, &[1, 2, 3]) && !leaves(&world), "{}", world.story());
 }
 
-/// Plans leave alone what may run on a host whose daemon is away, on all hosts.
+/// If a resource may be running on a host whose daemon is down, plans leave that resource alone on all hosts.
 #[test]
 fn a_host_does_not_leave_while_plans_leave_alone_what_it_runs() {
     let there = r#"<constraints><rsc_location id="l1" rsc="vm1" node="host2" score="100"/></constraints>"#;

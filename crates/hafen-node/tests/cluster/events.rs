@@ -1,4 +1,4 @@
-//! What the event log tells, as data.
+//! Tests the structured fields of the event log.
 
 use hafen_protocol::HostId;
 use hafen_protocol::client::{Event, EventResult};
@@ -6,7 +6,7 @@ use hafen_protocol::client::{Event, EventResult};
 use crate::world::World;
 use crate::{MACHINES, running_on, settled};
 
-/// The entries of a host's log that led to one, the nearest first.
+/// Returns `event` and its direct and indirect causes in a host's log, nearest first.
 fn led_to<'a>(log: &[&'a Event], event: &'a Event) -> Vec<&'a Event> {
     let mut found = vec![event];
     let mut at = 0;

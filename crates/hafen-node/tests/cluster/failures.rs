@@ -1,4 +1,4 @@
-//! What a cluster does after a failure, for every value of `on-fail`, as a live Pacemaker 3.0 did with the same agents.
+//! Tests the reaction to a failure for every value of `on-fail`. The reference is a live Pacemaker 3.0 with the same agents.
 
 use hafen_protocol::HostId;
 use hafen_protocol::client::{AttributeMode, Edit, Request};
@@ -6,7 +6,8 @@ use hafen_protocol::client::{AttributeMode, Edit, Request};
 use crate::world::World;
 use crate::{MACHINES, running_on, settled};
 
-/// `r`, whose operation has that `on-fail`, and `other`, both best on host1.
+/// Returns a CIB with the resources `r` and `other`, which both prefer host1. The operation `task` of `r` has the given
+/// `on-fail`.
 fn resources(task: &str, on_fail: &str) -> String {
     let interval = if task == "monitor" { "10s" } else { "0" };
     let watched = if task == "monitor" { "" } else { r#"<op id="r-m" name="monitor" interval="10s"/>"# };
@@ -25,7 +26,7 @@ fn resources(task: &str, on_fail: &str) -> String {
     )
 }
 
-/// What was done to a resource, in order: host and task; probes are left out.
+/// Returns the host and task of each operation that ran on a resource, in order. Probes and monitors are omitted.
 fn done(world: &World, resource: &str) -> Vec<(u32, String)> {
     let its = world.ran.iter().filter(|(_, task, of)| of == resource && task != "monitor");
     its.map(|(host, task, _)| (*host, task.clone())).collect()
@@ -43,12 +44,12 @@ fn was_fenced(world: &World) -> bool {
     world.events.iter().any(|event| event.kind == "fence-start")
 }
 
-/// Half a minute later, everything is done.
+/// Lets 30 s pass, which is enough for any recovery.
 fn rest(world: &mut World) {
     world.pass(30_000);
 }
 
-/// The monitor of `r` finds it gone; it was on host1.
+/// Returns the cluster after the monitor of `r` on host1 has found it not running.
 fn after_a_monitor(on_fail: &str) -> World {
     let mut world = World::new(3, &resources("monitor", on_fail));
     world.until("it runs", |world| settled(world, 2) && running_on(world, "r") == [1]);
@@ -60,7 +61,7 @@ fn after_a_monitor(on_fail: &str) -> World {
     world
 }
 
-/// `r` cannot start on host1.
+/// Returns the cluster after the start of `r` has failed on host1.
 fn after_a_start(on_fail: &str) -> World {
     let mut world = World::dark(3, &resources("start", on_fail), |_| ());
     world.agents.fail(1, "r", "start", 1);
@@ -70,7 +71,7 @@ fn after_a_start(on_fail: &str) -> World {
     world
 }
 
-/// `r` cannot stop on host1, and is to.
+/// Returns the cluster after a requested stop of `r` has failed on host1.
 fn after_a_stop(on_fail: &str) -> World {
     let mut world = World::new(3, &resources("stop", on_fail));
     world.until("it runs", |world| settled(world, 2) && running_on(world, "r") == [1]);
@@ -91,7 +92,7 @@ fn ignore_goes_on_as_if_nothing_had_failed() {
     let world = after_a_monitor("ignore");
     assert_eq!(done(&world, "r"), [], "{}", world.story());
     let world = after_a_start("ignore");
-    // The monitor that follows finds that it does not run, and that is not ignored.
+    // The following monitor finds it not running, and that failure is not ignored.
     let tries = done(&world, "r");
     assert_eq!(tries[..3], steps(&[(1, "start"), (1, "stop"), (1, "start")]), "{}", world.story());
     assert_eq!(attribute(&world, 1, "fail-count-r#start_0"), None, "an ignored failure is not counted");
@@ -112,7 +113,7 @@ fn block_touches_it_no_more() {
     assert_eq!(done(&world, "r"), steps(&[(1, "stop")]), "{}", world.story());
     assert_eq!(attribute(&world, 1, "fail-count-r#stop_0").as_deref(), Some("INFINITY"));
     assert!(!was_fenced(&world) && world.runs(1, "other"));
-    // A clean-up lifts it.
+    // A cleanup lifts the block.
     world.agents.work(1, "r", "stop");
     world.ask(2, Request::Cleanup { resource: "r".to_string(), host: None, failures: None });
     world.until("it is stopped", |world| running_on(world, "r").is_empty());
@@ -142,7 +143,7 @@ fn restart_begins_again_where_it_may() {
     let world = after_a_stop("restart");
     let tries = done(&world, "r").len();
     assert!(done(&world, "r").iter().all(|(host, task)| *host == 1 && task == "stop"), "{}", world.story());
-    // Pacemaker tries over and over, without a pause.
+    // Pacemaker retries without a delay.
     assert!((3..60).contains(&tries), "again and again, but with pauses: {tries}");
 }
 
@@ -159,7 +160,7 @@ fn standby_empties_the_host() {
         assert!(!world.runs(1, resource) && running_on(&world, resource).len() == 1, "{}", world.story());
     }
     let world = after_a_stop("standby");
-    // Pacemaker takes it for block, with fencing too: nothing of it is sure to be stopped.
+    // Pacemaker treats this like `block`, even with fencing, because the resource is not known to be stopped.
     assert_eq!(done(&world, "r").first(), Some(&(1, "stop".to_string())), "{}", world.story());
 }
 
@@ -192,7 +193,7 @@ fn after_a_monitor_fences() -> World {
     world
 }
 
-/// One promoted instance on host1; its monitor as promoted has that `on-fail`.
+/// Returns a cluster with a promoted instance on host1. The monitor of the promoted role has the given `on-fail`.
 fn promoted(on_fail: &str) -> World {
     let cib = format!(
         r#"<cib validate-with="pacemaker-4.0" admin_epoch="0" epoch="1" num_updates="0"><configuration>
@@ -228,7 +229,7 @@ fn demote_takes_the_role_and_keeps_it_running() {
     rest(&mut world);
     let on_first: Vec<_> = done(&world, "r").into_iter().filter(|(host, _)| *host == 1).collect();
     assert_eq!(on_first, steps(&[(1, "demote"), (1, "promote")]), "{}", world.story());
-    // Where a plain restart stops it.
+    // In contrast, `restart` also stops it.
     let mut world = promoted("restart");
     world.monitor_finds(1, "r_monitor_9000", 1);
     rest(&mut world);
@@ -237,7 +238,7 @@ fn demote_takes_the_role_and_keeps_it_running() {
     assert_eq!(on_first, steps(&restarted), "{}", world.story());
 }
 
-/// Outside of a bundle there is no container: it is as `restart`.
+/// Outside a bundle there is no container, so this acts like `restart`.
 #[test]
 fn restart_container_without_a_container_restarts() {
     let world = after_a_monitor("restart-container");
@@ -256,7 +257,7 @@ fn what_cannot_be_driven_yet_is_said() {
     }
 }
 
-/// An agent that is installed on one host only, and whose start fails there.
+/// The agent is installed on only one host, and its start fails there.
 #[test]
 fn the_status_gives_the_failure_that_says_most() {
     let mut world = World::dark(3, &resources("start", "block"), |_| ());

@@ -1,4 +1,4 @@
-//! Daemons that hang, or cannot be understood, while a view begins.
+//! Tests daemons that hang, or use an incompatible protocol, while a new view forms.
 
 use hafen_node::membership::Phase;
 use hafen_node::replica::HostState;
@@ -12,7 +12,7 @@ fn state(world: &World, host: u32, of: u32) -> HostState {
     world.node(host).replica().hosts[&HostId(of)].state.clone()
 }
 
-/// Three hosts, of which the third hangs while the second one's daemon is started again.
+/// Returns three hosts, where host3's daemon hangs while host2's daemon restarts.
 fn hanging() -> World {
     let mut world = World::new(3, MACHINES);
     world.until("all run", |world| {
@@ -272,7 +272,7 @@ fn a_new_member_that_hangs_keeps_no_part_without_quorum_from_stopping() {
     world.boot(HostId(4));
     world.until("host4 joins", |world| all_synchronised(world, &[1, 4]));
     world.hang(4);
-    // Nobody has missed it yet when the patience with the lost quorum ends.
+    // When the grace period for lost quorum ends, host4 has not yet been marked as silent.
     world.pass(20_000);
     assert!(world.node(1).membership().silent.is_empty());
     assert!(!world.runs(1, "g1") && !world.runs(1, "g2"), "{}", world.story());

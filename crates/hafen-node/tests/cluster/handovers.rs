@@ -1,4 +1,4 @@
-//! Migrations of `ocf:hafen:libvirt` that break.
+//! Tests failing migrations of `ocf:hafen:libvirt`.
 
 use hafen_protocol::HostId;
 use hafen_protocol::client::{Edit, Request};
@@ -24,7 +24,7 @@ fn prefer(world: &mut World, host: &str, score: &str) {
     change(world, Edit::Put { section: "constraints".into(), xml });
 }
 
-/// vm1 runs on host1 and is to move to host2. That fails, and the steps give these answers.
+/// Starts a migration of vm1 from host1 to host2 that fails. `answers` sets the exit codes of the steps, as (host, step, code).
 fn broken(operation: &str, answers: &[(u32, &str, i32)]) -> World {
     let agent = format!(
         r#"provider="hafen" type="libvirt"><meta_attributes id="m"><nvpair id="m1" name="allow-migrate" value="true"/>
@@ -44,7 +44,7 @@ fn broken(operation: &str, answers: &[(u32, &str, i32)]) -> World {
     world
 }
 
-/// What was done to vm1 after so many more seconds.
+/// Lets `seconds` pass, and returns the operations on vm1 since the last call, except monitors.
 fn done_after(world: &mut World, seconds: u64) -> String {
     world.pass(seconds * 1000);
     let its = world.ran.drain(..).filter(|(_, task, resource)| resource == "vm1" && task != "monitor");
@@ -133,7 +133,8 @@ fn a_drain_tries_once_more_before_it_shuts_the_guest_down() {
 fn a_complete_copy_is_resumed_after_the_source_has_destroyed_its_own() {
     let mut world = broken("", &[(1, "abort", HELD), (2, "inspect", HELD), (1, "release", UNKNOWN)]);
     assert_eq!(done_after(&mut world, 15), "1 to, 1 abort, 2 inspect, 1 release, 1 release");
-    // The record outlives the source's daemon, which also coordinates. Another wish restarts nothing.
+    // The hand-over record survives a restart of the source's daemon, which is also the coordinator. A new location constraint
+    // does not restart the VM.
     world.kill_daemon(HostId(1));
     world.start_daemon(HostId(1));
     world.pass(2000);
@@ -206,7 +207,7 @@ fn what_may_have_arrived_and_was_deleted_since_is_stopped() {
     assert!(done_after(&mut world, 90).ends_with("2 stop"), "{}", world.story());
 }
 
-/// The failure of an earlier arrival is still on record.
+/// The failure of an earlier `migrate_from` is still in the history.
 #[test]
 fn what_a_target_without_a_daemon_may_have_resumed_starts_nowhere_else() {
     for seconds in 1..12 {
@@ -231,7 +232,7 @@ fn a_paused_copy_is_destroyed_where_the_guest_was_started_on_the_target_meanwhil
     let done = done_after(&mut world, 15);
     assert!(done.starts_with("1 to, 1 abort, 2 inspect, 2 discard, 1 release"), "{done}");
 
-    // A guest that does run on both is asked about once more, and no longer.
+    // If the VM really runs on both hosts, the steps are repeated only once.
     let mut world = broken("", &[(2, "discard", Found::Running as i32)]);
     assert_eq!(done_after(&mut world, 15), "1 to, 1 abort, 2 discard, 1 release, 2 discard");
 }

@@ -15,7 +15,7 @@ fn named(world: &World, host: u32, uname: &str) -> bool {
     cib.configured_nodes().any(|node| node.uname() == uname)
 }
 
-/// How often a host's daemon said that the configured hosts changed.
+/// Returns the events in which a host's daemon reported a change of the configured hosts.
 fn changes(world: &World, host: &str) -> Vec<String> {
     let changed = |text: &str| text.ends_with(" is configured") || text.ends_with(" is removed");
     let events = world.events.iter().filter(|event| event.host == host && event.kind == "hosts");
@@ -87,7 +87,8 @@ fn a_host_that_is_still_joining_does_not_hide_the_advice_for_a_minority() {
     world.until("host4 has joined", |world| configured(world, 3).len() == 2);
 }
 
-/// host3 is off, and has never heard of host4, which runs vm1. Each of the two has quorum alone, and they cannot reach each other.
+/// Returns a cluster in which host3 is off and does not know host4, which runs vm1. Each of the two has quorum alone, and they
+/// cannot reach each other.
 fn joined_while_host3_was_off() -> World {
     let there = r#"<constraints><rsc_location id="there" rsc="vm1" node="host4" score="INFINITY"/>
 <rsc_order id="after" first="vm1" then="vm2"/></constraints>"#;

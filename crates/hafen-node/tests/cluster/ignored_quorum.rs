@@ -1,4 +1,4 @@
-//! With `no-quorum-policy=ignore`, a minority acts too. With fencing, nothing runs twice all the same.
+//! Tests `no-quorum-policy=ignore`, under which a minority acts too. With fencing, still no resource runs twice.
 
 use hafen_protocol::HostId;
 use hafen_protocol::client::Request;
@@ -44,7 +44,7 @@ fn a_host_that_joined_while_the_others_were_off_may_run_anything() {
     world.until("host3 is fenced", |world| world.running_on("vm1") == [2]);
 }
 
-/// host1 believes that host2 is off, and host2 believes that of host3, which has booted into the part of host1.
+/// host1 believes that host2 is off. host2 believes that host3 is off, but host3 has booted into host1's partition.
 #[test]
 fn a_host_that_missed_a_quorum_is_no_witness_that_others_are_still_off() {
     let mut world = running(3);

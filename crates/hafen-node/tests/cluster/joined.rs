@@ -13,7 +13,7 @@ pub(crate) const REMOTE: &str = r#"<primitive id="far" class="ocf" provider="pac
 const GUEST: &str = r#"<primitive id="machine" class="ocf" provider="test" type="vm"><meta_attributes id="machine-m">
     <nvpair id="machine-r" name="remote-node" value="far"/></meta_attributes></primitive>"#;
 
-/// `vm1` runs on the node `far`. The fence device is for the hosts alone.
+/// Returns a cluster in which `vm1` runs on the node `far`. The fence device covers only the hosts.
 pub(crate) fn with(connection: &str) -> World {
     let node = r#"<nodes><node id="remote-far" uname="far" type="remote"><instance_attributes id="far-i">
         <nvpair id="far-j" name="hafen-remote" value="00"/></instance_attributes></node></nodes>"#;
@@ -53,7 +53,7 @@ fn restart_all_hosts(world: &mut World) {
     world.pass(60_000);
 }
 
-/// The node stops answering, and its connection's monitor finds that.
+/// Makes the node stop responding, and lets its connection's monitor detect that.
 pub(crate) fn lose_node(world: &mut World) {
     (1..=3).for_each(|host| world.agents.fail(host, "far", "start", 1));
     let holder = running_on(world, "far")[0];
@@ -79,7 +79,7 @@ fn a_lost_node_that_no_device_fences_holds_its_resources_until_somebody_vouches(
     world.ask(1, confirm());
     world.pass(5_000);
     assert_eq!(state(&mut world, 1), "online", "it answers, so it is not off");
-    // Watchdogs count for hosts, and the node feeds none.
+    // Watchdog fencing applies only to hosts: a remote node feeds no watchdog.
     world.ask(1, property("stonith-watchdog-timeout", "30s"));
     lose_node(&mut world);
     assert_eq!((state(&mut world, 1), running_on(&world, "vm1")), ("unclean".to_owned(), vec![]));
@@ -107,7 +107,7 @@ fn a_node_that_is_off_holds_nothing_up_and_is_found_when_it_is_back() {
     assert!((8..=11).contains(&tries), "one in 30 s: {tries}");
     (1..=3)
         .for_each(|host| ["start", "monitor"].iter().for_each(|task| world.agents.work(host, "far", task)));
-    // A refresh forgets the pause. Its probes on the node have to wait for the connection.
+    // A refresh resets the retry delay. Its probes on the node must wait for the connection.
     for resource in ["far", "vm1"] {
         world.ask(1, Request::Cleanup { resource: resource.into(), host: None, failures: None });
     }
@@ -139,7 +139,8 @@ fn a_node_whose_connection_stops_before_its_probes_does_not_count_as_empty() {
     world.ran.clear();
     (1..=3).for_each(|host| world.boot(HostId(host)));
     world.until("the connection starts", |world| touched(world, "far"));
-    // The connection keeps its host, but may not start any more. That makes its probes impossible, and stops it.
+    // The connection stays assigned to its host, but may not start. This makes the node's probes impossible, and stops the
+    // connection.
     let xml = r#"<rsc_order id="after-gate" first="gate" then="far"/>"#.to_owned();
     let stop = Edit::ResourceMeta {
         resource: "gate".into(),
@@ -163,7 +164,7 @@ fn restarted_with_unmanaged_guest() -> World {
     (1..=3).for_each(|host| world.power_off(HostId(host)));
     world.pass(10_000);
     (1..=3).for_each(|host| world.boot(HostId(host)));
-    // Somebody has started the machine by hand, and vm1 in it.
+    // A user has started the VM by hand, and vm1 inside it.
     world.appears(holder, "machine");
     world
 }
@@ -296,7 +297,7 @@ fn a_guest_is_not_empty_while_its_machine_is_probed_on_a_remote_node() {
     let other = [("nodes", node.to_owned()), ("resources", REMOTE.replace("far", "other"))];
     change(&mut world, other.map(|(section, xml)| Edit::Create { section: section.into(), xml }).into());
     set_meta(&mut world, "other", "target-role", "Stopped");
-    // One plan is to recover the guest and to probe the remote node.
+    // Arrange for a single plan to both recover the guest node and probe the remote node.
     set_meta(&mut world, "machine", "is-managed", "false");
     world.agents.on_remotes.clear();
     world.monitor_finds(running_on(&world, "machine")[0], "machine_monitor_10000", 1);

@@ -1,4 +1,4 @@
-//! How much is under way at once: never more than the cluster's properties and the hosts' load allow.
+//! Tests that the number of concurrent operations stays within the limits set by cluster properties and host load.
 
 use hafen_node::api::Input;
 use hafen_protocol::HostId;
@@ -7,10 +7,10 @@ use hafen_protocol::message::{HostLoad, HostUsage, LoadLevel, MachineUsage};
 use crate::world::World;
 use crate::{all_synchronised, property, running_on, settled};
 
-/// How many resources each cluster here has.
+/// Number of resources in each test cluster.
 const RESOURCES: usize = 30;
 
-/// Many resources that run nowhere yet, with such properties.
+/// Returns a cluster with the given properties and host loads, whose resources are all stopped.
 fn cluster(properties: &[(&str, &str)], load_hundredths: &[(u32, u64)]) -> World {
     let pairs: String = properties
         .iter()
@@ -28,7 +28,7 @@ fn cluster(properties: &[(&str, &str)], load_hundredths: &[(u32, u64)]) -> World
     let mut world = World::new(3, &cib);
     world.until("a cluster", |world| all_synchronised(world, &[1, 2, 3]) && settled(world, 1));
     for &(host, load_hundredths) in load_hundredths {
-        // A level counts when it was found twice; what was found first of all counts at once.
+        // A new load level takes effect when it is measured twice. The very first measurement takes effect immediately.
         for _ in 0..2 {
             world.input(HostId(host), Input::Load { load_hundredths, cores: 2 });
         }
@@ -38,7 +38,7 @@ fn cluster(properties: &[(&str, &str)], load_hundredths: &[(u32, u64)]) -> World
     world
 }
 
-/// All of them start; says the most that were under way at a time: on each host, and in all.
+/// Starts all resources. Returns the peak number of concurrent operations on each host, and in the whole cluster.
 fn start_all(world: &mut World) -> ([usize; 3], usize) {
     world.agents.forget_most();
     world.ask(2, property("stop-all-resources", "false"));
@@ -70,11 +70,11 @@ fn the_cluster_does_no_more_at_once_than_batch_limit() {
 
 #[test]
 fn a_busy_host_is_given_less() {
-    // With 2 cores and load-threshold=80%: beyond 1.92 low, beyond 2.56 medium, beyond 3.2 high.
+    // With 2 cores and load-threshold=80%, the load is low above 1.92, medium above 2.56, and high above 3.2.
     let properties = [("node-action-limit", "8"), ("batch-limit", "-1")];
     let mut world = cluster(&properties, &[(1, 200), (2, 300), (3, 400)]);
     assert_eq!(start_all(&mut world).0, [4, 2, 1], "{}", world.story());
-    // Another threshold, and none of them is busy.
+    // With a higher threshold, no host counts as busy.
     let mut world = cluster(
         &[("node-action-limit", "8"), ("batch-limit", "-1"), ("load-threshold", "500%")],
         &[(1, 200), (2, 300), (3, 400)],
@@ -112,7 +112,7 @@ fn a_load_is_told_when_it_lasts_and_known_to_the_next_coordinator() {
     assert_eq!(start_all(&mut world).0[2], 1, "{}", world.story());
 }
 
-/// What is measured on a host is known on all, for it and for the machines that it runs.
+/// All hosts learn the usage that is measured on a host, both its own and that of its VMs.
 #[test]
 fn every_host_knows_what_the_others_use() {
     let cib = crate::MACHINES.replace(r#"provider="test" type="vm""#, r#"provider="hafen" type="qemu""#);

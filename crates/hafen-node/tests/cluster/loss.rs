@@ -17,7 +17,7 @@ fn option(name: &str, value: &str) -> String {
     format!(r#"<nvpair id="o-{name}" name="{name}" value="{value}"/>"#)
 }
 
-/// A cluster in which both machines run, with the host that runs the first; what fences fails.
+/// Returns a cluster in which both VMs run and fencing fails, and the host that runs vm1.
 fn running(cib: &str) -> (World, u32) {
     let mut world = World::new(3, cib);
     world.until("all run", |world| {
@@ -33,10 +33,11 @@ fn stopped(world: &World, host: u32) -> bool {
     world.ran.contains(&(host, "stop".to_string(), "vm1".to_string()))
 }
 
-/// A virtual machine may take minutes to stop. Locks of storage and the hosts' status wait for the proof that a lost host is off.
+/// A VM may take minutes to stop. Fencing must not wait for that, because storage locks and the host's status wait for proof that
+/// the lost host is off.
 #[test]
 fn a_lost_host_is_fenced_while_something_takes_long_elsewhere() {
-    // Two places, so that the machines run apart; the coordinator is lost, or another host.
+    // The VMs run on different hosts. Lose either the coordinator or another host.
     let apart = MACHINES.replace(
         "<constraints/>",
         r#"<constraints><rsc_location id="l1" rsc="vm1" node="host2" score="100"/>
@@ -56,7 +57,7 @@ fn a_lost_host_is_fenced_while_something_takes_long_elsewhere() {
         world.until("it is being stopped", |world| stopped(world, 2));
         world.agents.takes_ms = None;
         let began = world.now_ms;
-        // The next attempt comes while the stop goes on, too.
+        // The retry also happens while the stop is still running.
         world.fencing_fails = lost == 3;
         world.power_off(HostId(lost));
         let name = format!("host{lost}");
@@ -76,7 +77,8 @@ fn a_lost_host_is_fenced_while_something_takes_long_elsewhere() {
     }
 }
 
-/// Where only a fence device frees what it runs for others, it has the time to wait for the network.
+/// If the other hosts can take over only after using a fence device, a host without quorum can wait longer for the network to
+/// return.
 #[test]
 fn a_host_without_quorum_stops_what_it_runs_within_seconds() {
     let watched = option("no-quorum-policy", "stop") + &option("stonith-watchdog-timeout", "10s");
@@ -114,7 +116,7 @@ fn a_short_outage_of_the_network_stops_and_fences_nothing() {
     assert!(world.runs(host, "vm1"));
 }
 
-/// Others start it elsewhere as soon as the host counts as off.
+/// The other hosts start the resource elsewhere as soon as this host counts as off.
 #[test]
 fn what_was_just_starting_is_stopped_where_the_bus_is_lost() {
     let mut world = World::new(3, &MACHINES.replace("true", "false"));
@@ -347,7 +349,7 @@ fn machines_run_where_only_watchdogs_fence() {
     world.until("it is noted", |world| !noted(world));
 }
 
-/// vm1 is on its way from one host to another.
+/// Starts a migration of vm1. Returns the cluster, the source and the target.
 fn migrating(takes_ms: u64) -> (World, u32, u32) {
     let cib = MACHINES.replace(
         r#"type="vm"><operations>"#,
@@ -367,7 +369,7 @@ fn migrating(takes_ms: u64) -> (World, u32, u32) {
     (world, source, target)
 }
 
-/// `crm resource clear` in the middle of a migration is no reason to stop the machine.
+/// `crm resource clear` during a migration must not stop the VM.
 #[test]
 fn a_machine_that_migrates_while_the_configuration_changes_is_not_interrupted() {
     let (mut world, source, target) = migrating(15_000);
@@ -384,7 +386,7 @@ fn a_machine_that_migrates_while_the_configuration_changes_is_not_interrupted() 
     assert!(!tasks.contains(&"start"), "{tasks:?} {}", world.story());
 }
 
-/// The target was off and is on again when the machine arrives there, and its daemon is not here yet.
+/// The target was off, and is on again when the VM arrives there, but its daemon has not rejoined yet.
 #[test]
 fn what_migrates_to_a_host_that_was_off_meanwhile_starts_nowhere_else_before_that_host_is_asked() {
     let (mut world, source, target) = migrating(15_000);
@@ -409,7 +411,7 @@ fn what_migrates_to_a_host_that_was_off_meanwhile_starts_nowhere_else_before_tha
     world.until("it runs again", |world| running_on(world, "vm1").len() == 1);
 }
 
-/// Half of a migration: nobody but the target can tell whether the machine has arrived there.
+/// The migration is half done, and only the target can determine whether the VM has arrived.
 #[test]
 fn a_host_leaves_only_when_it_was_asked_for_what_may_have_arrived_there() {
     let (mut world, source, target) = migrating(10_000);
@@ -428,7 +430,7 @@ fn a_host_leaves_only_when_it_was_asked_for_what_may_have_arrived_there() {
     assert!(world.ran.iter().any(is_asked), "{}", world.story());
 }
 
-/// Both others were off meanwhile: only the hanging daemon knows what runs beside it.
+/// Both other hosts were off meanwhile, so only the hung daemon knows what runs on its host.
 #[test]
 fn what_a_hanging_daemon_alone_knows_starts_nowhere_else() {
     let (mut world, host) = running(MACHINES);
@@ -447,7 +449,7 @@ fn what_a_hanging_daemon_alone_knows_starts_nowhere_else() {
     assert!(world.events.iter().any(fenced) && world.active(host).is_empty(), "{}", world.story());
 }
 
-/// A host is fenced by its own plan only after all others.
+/// A host's own plan fences that host only after all others.
 #[test]
 fn a_partition_that_cannot_fence_its_host_without_a_daemon_stops_its_resources() {
     let cib = with_options(&option("no-quorum-policy", "suicide")).replace("host1 host2 host3", "host1");

@@ -1,4 +1,4 @@
-//! The order and pace of virtual machines: after a power cut, in a drain, and when all hosts shut down.
+//! Order and pace of VM operations: after a power cut, in a drain, and when all hosts shut down.
 
 use hafen_node::api::{CopyResult, Input};
 use hafen_protocol::HostId;
@@ -11,7 +11,7 @@ use crate::{running_on, settled};
 
 const NAMES: [&str; 4] = ["low", "plain", "high", "needed"];
 
-/// Four machines that like host1. `high` starts after `needed`, which has the lowest priority.
+/// Returns a cluster with four VMs that prefer host1. `high` starts after `needed`, which has the lowest priority.
 fn cluster(properties: &[(&str, &str)]) -> World {
     let pairs = |owner: &str, pairs: &[(&str, &str)]| -> String {
         let pair = |(name, value): &(&str, &str)| {

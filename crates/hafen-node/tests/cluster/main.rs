@@ -1,4 +1,5 @@
-//! Whole clusters of nodes on a calm bus: the straight ways through the node. The simulation walks the crooked ones.
+//! Tests of whole clusters of nodes on a bus without random faults. They cover scripted cases, and the simulation covers random
+//! ones.
 
 mod access;
 mod alarms;
@@ -43,7 +44,7 @@ use world::World;
 const EMPTY: &str = r#"<cib validate-with="pacemaker-4.0" admin_epoch="0" epoch="1" num_updates="0"><configuration>
 <crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>"#;
 
-/// Two virtual machines and a device that fences.
+/// A CIB with two VMs and a fence device.
 const MACHINES: &str = r#"<cib validate-with="pacemaker-4.0" admin_epoch="0" epoch="1" num_updates="0"><configuration>
 <crm_config><cluster_property_set id="options"><nvpair id="o1" name="stonith-enabled" value="true"/>
 </cluster_property_set></crm_config><nodes/><resources>

@@ -1,4 +1,4 @@
-//! Maintenance in every form: what still runs, what is left alone, and what happens when it ends.
+//! Maintenance at every level: which operations still run, which resources are left alone, and what happens when it ends.
 
 use hafen_protocol::HostId;
 use hafen_protocol::client::{AttributeMode, Edit, Request};
@@ -6,7 +6,7 @@ use hafen_protocol::client::{AttributeMode, Edit, Request};
 use crate::world::World;
 use crate::{all_synchronised, running_on, settled};
 
-/// `r` on host1 and `s` on host2, both watched.
+/// Returns a cluster with `r` on host1 and `s` on host2, both with a recurring monitor.
 fn cluster() -> World {
     let resource = |id: &str, host: u32| {
         (
@@ -58,7 +58,8 @@ fn ran(world: &World) -> Vec<(u32, &str, &str)> {
     world.ran.iter().map(|(host, task, resource)| (*host, task.as_str(), resource.as_str())).collect()
 }
 
-/// Begins and ends a kind of maintenance of `r`: it is not watched then, and its role is obeyed only afterwards.
+/// Begins and ends one kind of maintenance of `r`. Checks that `r` is not monitored during it, and that `target-role` takes
+/// effect only afterwards.
 fn left_alone_until_the_end(world: &mut World, begin: Edit, end: Edit) {
     change(world, begin);
     assert!(world.agents.watched(1, "r").is_empty(), "nobody watches it: {}", world.story());
@@ -94,7 +95,7 @@ fn of_the_cluster() {
     left_alone_until_the_end_of(&mut world, on, off);
 }
 
-/// As `left_alone_until_the_end`, where `s` is watched again as well.
+/// Runs `left_alone_until_the_end`, and checks that the monitor of `s` resumes too.
 fn left_alone_until_the_end_of(world: &mut World, begin: Edit, end: Edit) {
     left_alone_until_the_end(world, begin, end);
     assert!(ran(world).contains(&(2, "monitor", "s")), "{:?}", world.ran);
@@ -106,7 +107,7 @@ fn of_a_host() {
     left_alone_until_the_end(&mut world, node("maintenance", Some("true")), node("maintenance", None));
     assert!(ran(&world).iter().all(|(_, _, resource)| *resource == "r"), "the other host is not meant");
     assert_eq!(world.agents.watched(2, "s"), [10_000]);
-    // What is not there does not come there either.
+    // A stopped resource does not start on a host in maintenance either.
     change(&mut world, node("maintenance", Some("true")));
     world.ran.clear();
     change(&mut world, meta("r", "target-role", None));
@@ -177,7 +178,7 @@ fn a_lifetime_ends_by_itself() {
     assert_eq!(running_on(&world, "r"), [1], "nobody said anything: {}", world.story());
 }
 
-/// A time in seconds since the Unix epoch, as rules have it. All of this happens within one hour of one day.
+/// Formats seconds since the Unix epoch as a date for a rule. The time must be on the day on which the simulated clock starts.
 fn hafen_time(seconds: i64) -> String {
     let of_day = seconds.rem_euclid(86_400);
     assert_eq!(seconds / 86_400, 1_700_000_000 / 86_400, "one day");
@@ -187,7 +188,7 @@ fn hafen_time(seconds: i64) -> String {
 #[test]
 fn a_parameter_that_can_be_taken_while_running_is_reloaded() {
     let mut world = cluster();
-    // What the agent cannot take while it runs, as its meta-data says.
+    // The parameters that the agent's metadata marks as not reloadable.
     world.agents.restart_parameters = Some(vec!["state".to_string()]);
     let put = |fake: &str, state: &str| Edit::Put {
         section: "resources".to_string(),
@@ -206,7 +207,7 @@ value="{fake}"/><nvpair id="q-s" name="state" value="{state}"/></instance_attrib
     assert_eq!(given["fake"], "two");
     let record =
         world.node(3).replica().hosts[&HostId(host)].status.resources["q"].operations["q_last_0"].clone();
-    // As Pacemaker keeps it.
+    // The history records the reload as a start, as in Pacemaker.
     assert_eq!((record.task.as_str(), record.operation_key.as_str()), ("start", "q_start_0"));
     world.ran.clear();
     change(&mut world, put("two", "y"));
@@ -214,7 +215,8 @@ value="{fake}"/><nvpair id="q-s" name="state" value="{state}"/></instance_attrib
     assert_eq!(ran(&world), restarted, "{}", world.story());
 }
 
-/// A recurring operation tells only what changes: forgotten too early, a failure would never be told again.
+/// A recurring operation reports only changes. Unless it is restarted, a failure that is cleared too early would never be
+/// reported again.
 #[test]
 fn a_failure_that_is_forgotten_before_it_is_mended_is_found_again() {
     let mut world = cluster();
@@ -229,7 +231,7 @@ fn a_failure_that_is_forgotten_before_it_is_mended_is_found_again() {
     world.until("it runs again", |world| running_on(world, "r") == [1]);
 }
 
-/// As for an upgrade: what runs there is neither stopped nor started a second time.
+/// The procedure for an upgrade: the host's resources are neither stopped nor started a second time.
 #[test]
 fn a_host_that_is_stopped_in_it_keeps_what_it_runs_also_when_it_ends() {
     for fences in [false, true] {
@@ -258,7 +260,7 @@ fn a_host_that_is_stopped_in_it_keeps_what_it_runs_also_when_it_ends() {
         assert!(world.ran.iter().all(|(_, task, _)| task == "monitor"), "{:?}", world.ran);
         let status = world.status(watcher);
         assert!(status.hosts.iter().all(|report| report.state == "online"), "{:?}", status.hosts);
-        // Again, and its power fails afterwards: then it is like any lost host.
+        // Repeat, and then cut the host's power. It is treated like any lost host.
         change(&mut world, property("maintenance-mode", Some("true")));
         world.ask(host, Request::Shutdown);
         world.pass(10_000);

@@ -1,4 +1,4 @@
-//! Hosts without quorum recover no more than their policy allows, although the plan would.
+//! Hosts without quorum recover no more than `no-quorum-policy` allows, even if the scheduler's plan does more.
 
 use hafen_protocol::client::{Edit, Request};
 use hafen_protocol::sequencer::Input;
@@ -37,7 +37,7 @@ fn on_host1(world: &World) -> Vec<&str> {
     ran.map(|(_, task, _)| task.as_str()).collect()
 }
 
-/// What host1 does when it is cut off and its promoted instance fails.
+/// Returns the actions that host1 runs when it is isolated and its promoted instance fails.
 fn recovery_without_quorum(properties: &[(&str, &str)]) -> Vec<String> {
     let mut world = cluster(properties);
     world.fencing_hangs = true;
@@ -61,7 +61,7 @@ fn with_the_policy_freeze_a_failed_instance_is_promoted_again() {
     assert_eq!(recovery_without_quorum(&properties), ["demote", "stop", "start", "promote"]);
 }
 
-/// A host that runs nothing feeds its watchdog, so it would outlive the others' wait.
+/// A host that runs nothing keeps feeding its watchdog, so it would still be up when the others' wait for the watchdog ends.
 #[test]
 fn nothing_starts_without_quorum_where_the_others_rely_on_the_watchdog() {
     for policy in ["demote", "freeze", "ignore"] {

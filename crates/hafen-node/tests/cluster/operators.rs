@@ -1,4 +1,4 @@
-//! What only a human can say, and what a cluster that waits for it says.
+//! Confirmations that only an operator can give, and the status of a cluster that waits for one.
 
 use std::collections::BTreeSet;
 
@@ -78,7 +78,7 @@ fn two_hosts_that_have_seen_each_other_shoot() {
     assert_eq!(records.len(), 1, "{records:?}");
     assert_eq!((records[0].target.as_str(), records[0].outcome), ("host2", FenceOutcome::Succeeded));
     assert_eq!((records[0].by.as_deref(), records[0].cause.as_str()), (Some("host1"), "lost from the view"));
-    // A daemon that is started again in the same boot knows that its host has seen the cluster.
+    // A daemon that restarts in the same boot remembers that its host has seen the cluster.
     world.kill_daemon(HostId(1));
     world.pass(100);
     world.start_daemon(HostId(1));
@@ -203,7 +203,8 @@ fn nobody_goes_on_without_a_host_that_is_here() {
     assert_eq!(failure.kind, "present", "its host is in the ring: {failure:?}");
 }
 
-/// The host that runs vm1 loses its power, and cannot be fenced: its name, and a host that can be asked.
+/// Powers off the host that runs vm1, and checks that vm1 is still down after `for_ms`. The caller makes fencing fail or hang.
+/// Returns the lost host's name and the number of a surviving host.
 fn lose_vm1(world: &mut World, for_ms: u64) -> (String, u32) {
     let lost = running_on(world, "vm1")[0];
     world.power_off(HostId(lost));
@@ -254,7 +255,7 @@ fn the_last_host_does_not_switch_itself_off_to_restart() {
     assert_eq!((last.target.as_str(), last.outcome), ("host1", FenceOutcome::Failed));
     assert!(last.error.as_deref().is_some_and(|why| why.contains("would stay off")), "{last:?}");
     assert!(!running_on(&world, "vm1").is_empty(), "{}", world.story());
-    // Nor for a stop that fails: what runs well there would end with it.
+    // The host does not fence itself for a failed stop either: its healthy resources would go down with it.
     world.agents.fail(1, "vm2", "stop", 1);
     let (name, value) = ("target-role".to_string(), Some("Stopped".to_string()));
     let edits = vec![Edit::ResourceMeta { resource: "vm2".to_string(), name, value }];
@@ -305,7 +306,7 @@ fn an_operator_s_fencing_is_recorded_with_who_asked() {
     assert_eq!(records[0].origin.as_deref(), Some("bob"), "{records:?}");
 }
 
-/// Whether a change is acknowledged that sets the batch limit through a host.
+/// Asks `host` to set `batch-limit`. Returns the request's ID.
 fn changes(world: &mut World, host: u32, limit: &str) -> u64 {
     let edits = vec![Edit::Property { name: "batch-limit".to_string(), value: Some(limit.to_string()) }];
     world.ask(
@@ -357,7 +358,7 @@ fn what_is_changed_after_going_on_without_a_host_outlives_its_return() {
     world.until("the machines run", |world| settled(world, 1) && both_run(world));
     world.power_off(HostId(2));
     world.until("the machines run", |world| settled(world, 1) && both_run(world));
-    // Each ring has a term of its own.
+    // Each new ring raises the term.
     for _ in 0..5 {
         world.sequencer(Input::Reform(HostId(1)));
         world.pass(5_000);
@@ -375,7 +376,7 @@ fn what_is_changed_after_going_on_without_a_host_outlives_its_return() {
     assert!(world.node(1).replica().cib().to_xml().contains("kept"), "{}", world.story());
 }
 
-/// The three that are missing could boot, and make a majority that knows nothing of a change.
+/// The three missing hosts could boot and form a majority that does not have the change.
 #[test]
 fn fewer_than_half_acknowledge_a_change_only_when_all_others_are_given_up() {
     let mut world = World::new(5, &MACHINES.replace("host2 host3", "host2 host3 host4 host5"));
@@ -416,7 +417,7 @@ fn the_last_host_needs_no_new_confirmations_after_a_restart_of_its_daemon() {
     world.until("the change is acknowledged", |world| is_done(world, change));
 }
 
-/// It may be the one that is cut off, and was fenced for it.
+/// The host may be the isolated one, and may have been fenced for that reason.
 #[test]
 fn a_host_that_booted_alone_says_at_once_that_it_fences_nobody() {
     let mut world = World::new(3, MACHINES);

@@ -1,4 +1,4 @@
-//! What a host knew of another one before it lost sight of it is not enough to start a machine.
+//! Stale data about a host that was out of contact is not enough to start a VM.
 
 use hafen_node::replica::HostState;
 use hafen_protocol::client::{Edit, Request};
@@ -9,7 +9,7 @@ use crate::parts::part;
 use crate::world::World;
 use crate::{MACHINES, all_synchronised, running_on, settled};
 
-/// A settled cluster in which vm1 runs on host1, can migrate, and likes host3 next.
+/// Returns a settled cluster in which vm1 runs on host1, can migrate, and has host3 as its second choice.
 fn cluster(hosts: u32) -> World {
     cluster_of(hosts, MACHINES)
 }
@@ -39,10 +39,11 @@ fn is_off(world: &World, seen_by: u32, host: u32) -> bool {
     matches!(state(world, seen_by, host), HostState::Down { .. })
 }
 
-/// Host2 is cut off from the bus while vm1 moves to host3. Then all who saw that forget it, and host2 is back.
+/// Disconnects host2 from the bus while vm1 moves to host3. Then the daemons that saw the move are killed, host2 rejoins, and
+/// host1's daemon restarts.
 fn moved_unseen() -> World {
     let mut world = cluster(3);
-    // So that the state of host2 is the best one afterwards.
+    // Makes host2's state win the next election.
     world.fill_disk(1, true);
     let member = world.node(2).me();
     world.sequencer(Input::ProcessGone(member));
@@ -92,7 +93,7 @@ fn a_daemon_that_comes_and_goes_without_a_word_does_not_hold_the_cluster_for_eve
     panic!("host3 was not fenced\n{}", world.story());
 }
 
-/// Five hosts, of which host4 and host5 were fenced. Host3 is cut off, and host4 boots beside it.
+/// Returns five hosts, of which host4 and host5 were fenced. Then host4 boots into a partition with host3, without quorum.
 fn told_without_quorum() -> World {
     let mut world = cluster(5);
     world.power_off(HostId(4));
@@ -118,7 +119,7 @@ fn a_host_stays_off_for_those_who_had_quorum_when_it_was_fenced() {
 fn that_a_host_was_off_is_not_believed_of_one_who_only_heard_it_without_quorum() {
     let mut world = told_without_quorum();
     assert!(is_off(&world, 4, 5));
-    // The others have quorum with host5, fence host3, and take host4 for off.
+    // The other partition has quorum with host5, fences host3, and considers host4 off.
     world.boot(HostId(5));
     world.until("host3 is fenced", |world| is_off(world, 1, 3));
     world.pass(5_000);
@@ -145,7 +146,7 @@ fn the_target_of_a_migration_is_asked_again_when_its_source_is_fenced() {
     assert_eq!(first, Some(&(3, "monitor".to_owned(), "vm1".to_owned())), "{}", world.story());
 }
 
-/// The migration has a network of its own, and goes on while the source is cut off from the cluster.
+/// The migration uses a separate network, and continues while the source is isolated from the cluster.
 #[test]
 fn a_vm_that_arrives_after_its_target_was_probed_starts_nowhere_else() {
     for (restarts_daemons, reboots_target) in [(false, false), (true, false), (false, true)] {
@@ -192,7 +193,8 @@ fn a_vm_that_arrives_after_its_target_was_probed_starts_nowhere_else() {
     }
 }
 
-/// Five hosts. vm1 is on its way from host1 to host3, which takes 40 s, and no longer likes host3.
+/// Returns five hosts, with vm1 migrating from host1 to host3. The migration takes 40 s, and vm1's preference for host3 is
+/// already deleted.
 fn slow_migration(cib: &str) -> World {
     let mut world = cluster_of(5, cib);
     world.ran.clear();
@@ -208,7 +210,7 @@ fn slow_migration(cib: &str) -> World {
     world
 }
 
-/// How often host3 was fenced when vm1 starts again.
+/// Waits until vm1 starts again, and returns how often host3 was fenced until then.
 fn fencings_before_the_start(world: &mut World) -> usize {
     let has_started = |world: &World| world.ran.iter().any(|(_, task, of)| task == "start" && of == "vm1");
     for _ in 0..2_000 {
@@ -241,7 +243,7 @@ fn a_fenced_target_is_fenced_again_if_the_migration_may_have_ended_later() {
     }
 }
 
-/// Nothing arms the watchdog of a host that has booted without Hafen. Only Hafen's own agent leaves an arriving guest paused.
+/// Nothing arms the watchdog of a host that has booted without Hafen. Only Hafen's own agent leaves an arriving VM paused.
 #[test]
 fn a_watchdog_proves_nothing_for_a_target_that_may_have_booted_and_got_a_running_vm() {
     let option = r#"<nvpair id="w" name="stonith-watchdog-timeout" value="10s"/></cluster_property_set>"#;
@@ -343,7 +345,8 @@ fn a_coordinator_that_has_just_booted_stops_what_others_run_without_quorum() {
     world.until("it stops", |world| running_on(world, "vm1").is_empty());
 }
 
-/// The target's probe began before the migration ended, so it must be probed again. That follows only from the stop on the source.
+/// The target's probe began before the migration ended, so the target must be probed again. Only the stop on the source shows
+/// that.
 #[test]
 fn a_host_that_cannot_leave_yet_holds_up_no_other_step() {
     let mut world = slow_migration(MACHINES);

@@ -1,4 +1,4 @@
-//! The ownership ledger in a cluster: what erased history, failed probes and absent daemons must not start a second time.
+//! The ownership ledger in a cluster: erased history, failed probes and absent daemons must not cause a second start.
 
 use hafen_protocol::HostId;
 use hafen_protocol::client::{Advice, Edit, Reply, Request};
@@ -115,7 +115,8 @@ fn an_outdated_record_of_a_stopped_host_starts_and_stops_nothing() {
     ask(&mut world, role("Stopped"));
     ask(&mut world, property("maintenance-mode", "true"));
     stop_hafen(&mut world, 3);
-    // Host1 misses the time in which somebody starts the resource on host3. Then only its record is left.
+    // Host1 is disconnected while the resource is started by hand on host3. Afterwards only host1's stale record of host3 is
+    // left.
     world.lose_bus(1, "it was left out");
     world.appears(3, "idle");
     world.kill_daemon(HostId(2));
@@ -195,7 +196,7 @@ fn a_minority_with_only_watchdogs_does_not_proceed_without_the_majority() {
     );
 }
 
-/// Hafen is stopped on host2, where somebody has started vm1, while the cluster waits for host3.
+/// Stops Hafen on host2, where vm1 was started by hand, while the cluster still waits for host3.
 fn stopped_before_the_first_plan(cib: &str, fencing_fails: bool) -> World {
     let mut world = World::dark(3, cib, |_| ());
     world.fencing_fails = fencing_fails;

@@ -1,4 +1,4 @@
-//! Two parts of a cluster meet again: what one of them knows of a host that does not speak for itself counts for both.
+//! Merging partitions: one partition's data about a silent or absent host applies to both.
 
 use std::collections::BTreeSet;
 
@@ -13,8 +13,8 @@ pub(crate) fn part(hosts: &[u32]) -> BTreeSet<HostId> {
     hosts.iter().copied().map(HostId).collect()
 }
 
-/// Four hosts in two parts, neither of them quorate. In the second one vm1 has moved from host3 to host2, which only host3 knows
-/// beside host2 itself; the state of host1 wins when the parts meet.
+/// Returns four hosts in two partitions, neither with quorum. In the second, vm1 has moved from host3 to host2, and only those
+/// two know it. The state of host1 wins when the partitions merge.
 fn moved_in_a_part() -> World {
     let policy = r#"<nvpair id="policy" name="no-quorum-policy" value="freeze"/></cluster_property_set>"#;
     let likes = r#"<constraints><rsc_location id="l" rsc="vm1" node="host3" score="100"/></constraints>"#;
@@ -82,7 +82,7 @@ fn what_an_absent_host_runs_is_known_from_who_was_with_it_last() {
     assert_eq!(running_on(&world, "vm1"), [2], "{}", world.story());
 }
 
-/// Who should tell hangs, too: the others wait for it only as long as for a greeting.
+/// The member with the newest data about host2 hangs too. The others wait for it only as long as for a hello.
 #[test]
 fn nobody_waits_for_ever_for_who_was_there() {
     let mut world = moved_in_a_part();

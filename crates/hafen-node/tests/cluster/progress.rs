@@ -1,4 +1,4 @@
-//! What a status tells of the plan under way, and of what failed.
+//! The status reports the progress of the current transition, and failed operations.
 
 use hafen_protocol::client::FailedOperation;
 

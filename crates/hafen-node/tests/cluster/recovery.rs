@@ -127,7 +127,7 @@ fn a_degraded_resource_keeps_running_and_is_reported_while_that_lasts() {
 fn what_is_ordered_after_a_busy_resource_waits_for_it() {
     let mut world = cluster(r#"<rsc_order id="order" first="b" then="c"/>"#);
     stop_slowly(&mut world);
-    // The plan now takes b for running, and would start c.
+    // The scheduler sees b as still running, and would start c.
     set_role(&mut world, "b", "Started");
     world.pass(SLOW_MS - 10_000);
     assert_eq!(count(&world, "start", "c"), 0, "{}", world.story());
@@ -182,7 +182,7 @@ fn an_operation_that_follows_a_long_migration_has_its_own_deadline() {
     assert_eq!((running_on(&world, "a"), fencings(&world)), (vec![2], 0), "{}", world.story());
 }
 
-/// host3 is lost with `c`, and its fencing fails.
+/// Powers off host3, which runs `c`, and makes its fencing fail.
 pub(crate) fn with_unfenceable_host(mut world: World) -> World {
     world.fencing_fails = true;
     world.power_off(HostId(3));
@@ -265,7 +265,7 @@ fn restarted_daemons_do_not_fence_a_host_that_has_left() {
         world.pass(60_000);
     }
     assert!(settled(&world, 1) && fencings(&world) == 0, "{}", world.story());
-    // In another ring, host3 may have been back meanwhile.
+    // The ring has changed, so host3 may have been back in the meantime.
     [1, 2].into_iter().for_each(|host| world.kill_daemon(HostId(host)));
     world.sequencer(hafen_protocol::sequencer::Input::HostUp(HostId(3)));
     world.pass(5_000);
@@ -287,7 +287,7 @@ fn a_host_that_is_stopped_in_maintenance_is_never_taken_for_reset() {
     world.until("it has left", |world| !world.exits.is_empty());
     let is_marked = |world: &World| world.node(1).replica().cib().to_xml().contains("watchdog-disarmed");
     assert!(is_marked(&world) && world.disarmed == [3], "{}", world.story());
-    // The others forget that it was stopped, and lose sight of it.
+    // The other daemons restart and forget that host3 was stopped, and host3 is isolated.
     [1, 2].into_iter().for_each(|host| world.kill_daemon(HostId(host)));
     world.sequencer(hafen_protocol::sequencer::Input::Isolate(HostId(3)));
     [1, 2].into_iter().for_each(|host| world.start_daemon(HostId(host)));

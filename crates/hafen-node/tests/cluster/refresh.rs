@@ -1,4 +1,4 @@
-//! Looking again at what runs.
+//! Refreshing resources, which probes them again.
 
 use hafen_protocol::client::Request;
 
@@ -20,7 +20,7 @@ fn a_refresh_stops_nothing_that_runs() {
     let mut world = World::new(3, &MACHINES.replace("</resources><constraints/>", STORAGE));
     world.until("all run", |world| settled(world, 1) && running_on(world, "address") == [2]);
     world.ran.clear();
-    // What depends on it would be stopped while the agents still look.
+    // Slow probes leave time for a wrong plan to stop the dependent resources.
     world.agents.takes_ms = Some(2_000);
     for resource in ["disk", "files", "disk:0"] {
         let refresh = Request::Cleanup { resource: resource.to_string(), host: None, failures: None };

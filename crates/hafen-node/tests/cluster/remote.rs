@@ -1,4 +1,4 @@
-//! Remote nodes and guest nodes that have not joined: what belongs to them is never run on a host.
+//! Remote nodes and guest nodes that have not joined: their resources never run on a host.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use hafen_protocol::client::{Edit, Reply, Request};
 use crate::world::World;
 use crate::{MACHINES, property, running_on, settled};
 
-/// A cluster that was Pacemaker's: `web` and the container `shop` run on the remote node, `mail` inside of the machine `vm3`.
+/// Returns a CIB taken over from Pacemaker: `web` and the bundle `shop` run on the remote node, and `mail` inside the VM `vm3`.
 fn with_remote_nodes() -> String {
     let resources = r#"<primitive id="far" class="ocf" provider="pacemaker" type="remote"/>
         <primitive id="web" class="ocf" provider="test" type="vm"/>
@@ -32,7 +32,7 @@ fn what_belongs_to_a_remote_node_is_never_run_on_a_host() {
     let machines = ["vm1", "vm2", "vm3"];
     let all_run = |world: &World| machines.iter().all(|machine| running_on(world, machine).len() == 1);
     world.until("all machines run", |world| settled(world, 1) && all_run(world));
-    // The machine that is a guest node is a machine as any other.
+    // The VM of a guest node is recovered like any other VM.
     let lost = running_on(&world, "vm3")[0];
     let survivor = if lost == 1 { 2 } else { 1 };
     world.power_off(HostId(lost));
@@ -46,7 +46,7 @@ fn what_belongs_to_a_remote_node_is_never_run_on_a_host() {
     }
 }
 
-/// Each parameter is recorded, and compared with the configuration, by the same digest.
+/// The history and the comparison with the configuration must compute the same digest for every parameter value.
 #[test]
 fn no_parameter_restarts_what_was_started_with_it() {
     let values = [
@@ -80,7 +80,7 @@ fn no_parameter_restarts_what_was_started_with_it() {
     let all_run = |world: &World| names.iter().all(|name| running_on(world, name).len() == 1);
     world.until("all run", |world| settled(world, 1) && all_run(world));
     world.ran.clear();
-    // Any change is a reason to plan again.
+    // Any change triggers a new plan.
     world.ask(1, property("cluster-name", "harbour"));
     world.pass(60_000);
     let changed: Vec<_> = world.ran.iter().filter(|(_, task, _)| task != "monitor").collect();
@@ -88,7 +88,7 @@ fn no_parameter_restarts_what_was_started_with_it() {
     assert!(settled(&world, 1), "{}", world.story());
 }
 
-/// A file of another cluster, where `vm1` runs on a remote node.
+/// Loads a CIB from another cluster, whose status shows `vm1` running on a remote node.
 #[test]
 fn a_running_cluster_does_not_take_in_what_it_would_start_a_second_time() {
     let mut world = World::new(3, MACHINES);
@@ -115,7 +115,7 @@ fn a_running_cluster_does_not_take_in_what_it_would_start_a_second_time() {
     assert_eq!(answer(load("<status/>")), Reply::Done { note: None });
 }
 
-/// Whoever is asked, not the coordinator alone, and once.
+/// Every host reports the warning exactly once, not only the coordinator.
 #[test]
 fn every_host_says_that_there_is_no_fence_device() {
     let start = MACHINES.find("<primitive id=\"switch\"").expect("the device");

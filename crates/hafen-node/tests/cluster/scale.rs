@@ -1,4 +1,4 @@
-//! Many hosts with many remote nodes, each of which runs a service that is looked for only there.
+//! Many hosts with many remote nodes. Each remote node runs a service that is probed only there.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "it prints how long decisions take")]
 
 use std::time::{Duration, Instant};
@@ -8,7 +8,7 @@ use hafen_protocol::HostId;
 use crate::world::World;
 use crate::{MACHINES, running_on, settled};
 
-/// Does something, and keeps the longest time that anything took.
+/// Runs `deed`, and raises `longest` to its duration if that is longer.
 pub(crate) fn timed(longest: &mut Duration, deed: impl FnOnce()) {
     let began = Instant::now();
     deed();
@@ -39,7 +39,7 @@ fn configuration(hosts: u32, remotes: usize) -> String {
         )
 }
 
-/// Waits until the cluster has settled, and prints the longest turn of a node since the last call.
+/// Waits until the cluster has settled. Prints the longest time that a node took for one input since the last call.
 fn settles(world: &mut World, at: u32, what: &str, remotes: usize) {
     let (began_ms, began) = (world.now_ms, Instant::now());
     let serve =

@@ -1,4 +1,4 @@
-//! How long a cluster that starts waits for a missing host.
+//! The time that a starting cluster waits for a missing host.
 
 use hafen_protocol::HostId;
 use hafen_protocol::client::Request;
@@ -7,7 +7,7 @@ use crate::recovery::{cluster, configuration, fencings};
 use crate::running_on;
 use crate::world::World;
 
-/// These hosts are shut down cleanly, and the others lose power. Then host1 and host2 boot.
+/// Shuts down the hosts in `clean` cleanly, and cuts the power of the others. Then boots host1 and host2.
 fn restarted(mut world: World, clean: &[u32]) -> World {
     for host in clean {
         world.ask(*host, Request::Shutdown);
@@ -33,7 +33,7 @@ fn a_host_that_was_shut_down_cleanly_may_boot_minutes_late() {
         world.boot(HostId(3));
         world.until("c runs", |world| running_on(world, "c") == [3]);
         assert_eq!(fencings(&world), 0, "{clean:?}: {}", world.story());
-        // The next power cut has the short wait again.
+        // After the next power cut, the short wait applies again.
         restarted(world, &[]).until("c runs", |world| running_on(world, "c").len() == 1);
     }
 }

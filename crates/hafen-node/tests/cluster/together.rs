@@ -1,4 +1,4 @@
-//! Changes of the configuration that many ask for at once.
+//! Concurrent requests to change the configuration.
 
 use hafen_protocol::HostId;
 use hafen_protocol::client::{Edit, Reply, Request};
@@ -12,7 +12,7 @@ fn cluster() -> World {
     world
 }
 
-/// How many times the configuration changed, as a host tells it.
+/// Returns the number of configuration changes that `host` has logged.
 fn changes(world: &World, host: &str) -> usize {
     world.events.iter().filter(|event| event.host == host && event.kind == "change").count()
 }
@@ -50,7 +50,7 @@ fn one_that_cannot_be_made_fails_alone() {
         origin: "a test".to_string(),
         written: None,
     };
-    // What is wrong only with all of the configuration in view: a constraint on nothing.
+    // Only validation of the whole configuration finds this error: a constraint on a missing resource.
     let dangling = Request::Change {
         edits: vec![Edit::Create {
             section: "constraints".to_string(),
@@ -80,7 +80,7 @@ fn one_that_cannot_be_made_fails_alone() {
     }
 }
 
-/// Patches against the configuration as it is, each with an option in a set of its own.
+/// Returns patch requests against the current configuration. Each adds a property set with the given ID and `batch-limit` value.
 fn patches(world: &mut World, sets: &[(&str, &str)]) -> Vec<Request> {
     let request = world.ask(2, Request::Cib { status: false });
     let Some(Reply::Xml { xml }) = world.replies.remove(&request) else { panic!("no CIB") };

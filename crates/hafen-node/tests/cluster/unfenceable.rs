@@ -1,4 +1,4 @@
-//! What cannot be fenced, or is no host at all, keeps nobody from the rest.
+//! A host that cannot be fenced, or a node entry that is not a host, does not block the rest of the cluster.
 
 use hafen_protocol::HostId;
 use hafen_protocol::client::{Edit, Event, Request};
@@ -6,7 +6,7 @@ use hafen_protocol::client::{Edit, Event, Request};
 use crate::world::World;
 use crate::{MACHINES, running_on, settled};
 
-/// Five hosts, both machines on some of them.
+/// Returns a cluster of five hosts in which both VMs run.
 fn five(cib: &str) -> World {
     let mut world = World::new(5, cib);
     world.until("both run", |world| {
@@ -37,7 +37,7 @@ fn a_host_that_cannot_be_fenced_keeps_no_other_from_it() {
     let fenced = |event: &Event| event.kind == "fence-result" && event.subject == "host3";
     world.until("the other one is fenced", |world| world.events.iter().any(fenced));
     assert!(world.now_ms < began + 10_000, "{} ms: {}", world.now_ms - began, world.story());
-    // With requires=fencing nothing starts before all that are lost are known to be off: then at once.
+    // With requires=fencing, nothing starts until all lost hosts are known to be off. Then the VMs start at once.
     let began = world.now_ms;
     let (host, origin) = ("host5".to_string(), "operator".to_string());
     world.ask(1, Request::ConfirmOff { host, origin });
@@ -66,7 +66,7 @@ fn a_node_that_is_no_host_is_not_fenced_and_told() {
     world.until("it runs elsewhere", |world| running_on(world, "vm1").iter().any(|&other| other != host));
 }
 
-/// They have the old majority, and would fence the host that went on without them.
+/// The removed hosts have the old majority, and would fence the host that continued without them.
 #[test]
 fn hosts_that_were_removed_begin_nothing_together() {
     let mut world = World::dark(3, MACHINES, |_| ());

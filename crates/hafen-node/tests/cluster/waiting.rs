@@ -8,7 +8,7 @@ use crate::recovery::{cluster, count, move_to, set_role, stop_slowly, with_unfen
 use crate::world::World;
 use crate::{property, running_on, settled};
 
-/// The CIB as a client gets it from host2, which does not coordinate.
+/// Returns the CIB as a client gets it from host2, which is not the coordinator.
 pub(crate) fn cib(world: &mut World) -> Cib {
     let request = world.ask(2, Request::Cib { status: true });
     let Some(Reply::Xml { xml }) = world.replies.remove(&request) else { panic!("no CIB") };
@@ -124,7 +124,7 @@ fn every_host_logs_a_recovery_as_a_consequence_of_the_fencing() {
     }
 }
 
-/// The state of `c` after host3 was lost during its start or stop, and cannot be fenced.
+/// Returns the state of `c` after host3 is lost during the start or stop of `c`, and cannot be fenced.
 fn state_after_loss_during(task: &str) -> ResourceState {
     let mut world = cluster("");
     world.agents.slow.insert(("c".to_owned(), task.to_owned()), 300_000);

@@ -1,4 +1,4 @@
-//! A small cluster in one thread: nodes, the sequencer, disks that do not fail, and agents that do as they are told.
+//! A simulated cluster in one thread: nodes, the sequencer, disks without random faults, and scripted agents.
 
 mod agents;
 mod faults;
@@ -19,7 +19,7 @@ use hafen_scheduler::schedule;
 use crate::scale::timed;
 use agents::Agents;
 
-/// What is due at some time.
+/// A scheduled event: the end of an agent or of a fencing.
 #[derive(Debug, Clone)]
 enum Due {
     AgentEnds(HostId, Incarnation, Box<Execute>),
@@ -32,27 +32,26 @@ struct Host {
     boot: u64,
     disk: SimulatedDisk,
     remembered: Option<Box<Checkpoint>>,
-    /// What runs here, by resource.
+    /// The resources that run on this host.
     active: BTreeSet<String>,
     promoted: BTreeSet<String>,
     sequence: u64,
-    /// Results that its executor keeps for the next daemon.
+    /// Results that the host's executor keeps for the next daemon.
     kept: Vec<OperationResult>,
     full: bool,
-    /// What reaches its daemon while that one is stopped.
+    /// Inputs queued for the daemon while it hangs. `None` if it does not hang.
     hung: Option<VecDeque<Input>>,
 }
 
-/// The cluster.
 pub(crate) struct World {
     pub(crate) now_ms: u64,
     /// The wall clock when `now_ms` was 0.
     pub(crate) epoch_ms: u64,
     pub(crate) events: Vec<Event>,
     pub(crate) replies: BTreeMap<u64, Reply>,
-    /// Agents that were run: host, task, resource.
+    /// The operations that were run: host, task, resource.
     pub(crate) ran: Vec<(u32, String, String)>,
-    /// How agents behave, and what is under way.
+    /// The agents' behaviour, and the operations in progress.
     pub(crate) agents: Agents,
     sequencer: Sequencer,
     hosts: BTreeMap<HostId, Host>,
@@ -60,11 +59,11 @@ pub(crate) struct World {
     counter: u64,
     cib: String,
     configured: BTreeSet<HostId>,
-    /// The hosts that the bus lists; nothing: the daemons' settings have them.
+    /// The hosts that the bus lists. With `None`, the daemons take the list from their settings.
     nodelist: Option<BTreeSet<HostId>>,
-    /// A daemon of another version.
+    /// A daemon with another protocol version, and that version.
     foreign: Option<(MemberId, u32)>,
-    /// The longest that a node has taken for one input or timeout.
+    /// The longest real time that a node has taken for one input or timeout.
     pub(crate) longest_turn: Duration,
     /// Whether fence agents fail.
     pub(crate) fencing_fails: bool,
@@ -74,23 +73,23 @@ pub(crate) struct World {
     pub(crate) counts_votes: bool,
     /// Hosts whose hello is that of a release without the ledger.
     pub(crate) without_ledger: BTreeSet<HostId>,
-    /// What each host's executor was told last of its watchdog.
+    /// The last watchdog instruction to each host's executor: whether to feed it, and the timeout in milliseconds.
     pub(crate) watchdogs: BTreeMap<u32, (bool, u64)>,
-    /// Hosts that engines were told to go on without: who said so, and whom.
+    /// Each `ProceedWithout` sent to the bus: the sending host, and the hosts to proceed without.
     pub(crate) proceeded: Vec<(u32, BTreeSet<HostId>)>,
-    /// Daemons that ended by themselves, and why.
+    /// Daemons that exited by themselves: host and reason.
     pub(crate) exits: Vec<(u32, String)>,
-    /// Those of them that may disarm their watchdogs.
+    /// The hosts in `exits` that were allowed to disarm their watchdogs.
     pub(crate) disarmed: Vec<u32>,
 }
 
 impl World {
-    /// A cluster of so many hosts, all of them booted.
+    /// Creates a cluster of `count` hosts, and boots them all.
     pub(crate) fn new(count: u32, cib: &str) -> World {
         World::with(count, cib, |_| ())
     }
 
-    /// As `new`, with a bus that is not as calm.
+    /// Like `new`, but `change` adjusts the bus's settings first.
     pub(crate) fn with(count: u32, cib: &str, change: impl Fn(&mut sequencer::Settings)) -> World {
         let configured: BTreeSet<HostId> = (1..=count).map(HostId).collect();
         let mut settings = sequencer::Settings::calm(configured.clone());
@@ -126,7 +125,7 @@ impl World {
         world
     }
 
-    /// A cluster of so many hosts whose daemons learn from the bus which hosts there are; none of them is booted.
+    /// Creates a cluster of `count` hosts without booting any. Their daemons get the host list from the bus.
     pub(crate) fn dark(count: u32, cib: &str, change: impl Fn(&mut sequencer::Settings)) -> World {
         let mut world = World::with(0, cib, |_| ());
         world.configured = (1..=count).map(HostId).collect();
@@ -137,7 +136,7 @@ impl World {
         world
     }
 
-    /// The bus lists other hosts from now on.
+    /// Replaces the bus's host list, and sends it to all daemons.
     pub(crate) fn list_hosts(&mut self, hosts: &[u32]) {
         let hosts: BTreeSet<HostId> = hosts.iter().copied().map(HostId).collect();
         self.sequencer.settings_mut().configured.clone_from(&hosts);
@@ -154,7 +153,7 @@ impl World {
         self.input(host, Input::Bus(Delivery::Hosts(hosts)));
     }
 
-    /// The status that a host's daemon tells.
+    /// Returns the status that a host's daemon reports.
     pub(crate) fn status(&mut self, host: u32) -> StatusReport {
         let request = self.ask(host, Request::Status);
         match self.replies.remove(&request) {
@@ -185,7 +184,7 @@ impl World {
         self.hosts.keys().map(|host| host.0).filter(|&host| self.runs(host, resource)).collect()
     }
 
-    /// Fills a host's disk, or makes room on it.
+    /// Marks a host's disk as full or not full.
     pub(crate) fn fill_disk(&mut self, host: u32, full: bool) {
         self.hosts.get_mut(&HostId(host)).expect("a host").full = full;
     }
@@ -214,13 +213,13 @@ impl World {
         self.start_daemon(host);
     }
 
-    /// Starts a daemon in the boot that the host is in.
+    /// Starts a daemon without rebooting the host.
     pub(crate) fn start_daemon(&mut self, host: HostId) {
         let member = self.start_daemon_without_bus(host);
         self.sequencer(sequencer::Input::ProcessJoin(member));
     }
 
-    /// Starts a daemon that reaches its executor, and has yet to join the bus.
+    /// Starts a daemon that is connected to its executor, but has not joined the bus.
     pub(crate) fn start_daemon_without_bus(&mut self, host: HostId) -> MemberId {
         self.counter += 1;
         let now = self.now();
@@ -268,7 +267,7 @@ impl World {
         self.sequencer(sequencer::Input::HostDown(host));
     }
 
-    /// Ends a host's daemon without a word.
+    /// Kills a host's daemon, as in a crash.
     pub(crate) fn kill_daemon(&mut self, host: HostId) {
         let state = self.hosts.get_mut(&host).expect("a host");
         state.node = None;
@@ -282,24 +281,24 @@ impl World {
         self.drain_sequencer();
     }
 
-    /// Asks a host's daemon.
+    /// Sends a request to a host's daemon. Returns its ID, which is the key in `replies`.
     pub(crate) fn ask(&mut self, host: u32, body: Request) -> u64 {
         let request = self.number();
         self.input(HostId(host), Input::Client { request, body });
         request
     }
 
-    /// A number for a request.
+    /// Returns a new unique number, for example for a request.
     pub(crate) fn number(&mut self) -> u64 {
         self.counter += 1;
         self.counter
     }
 
-    /// Lets time pass until a condition holds; panics with the story when it does not within a minute.
+    /// Advances time until `condition` holds. Panics with the event log if that takes more than a simulated minute.
     pub(crate) fn until(&mut self, what: &str, condition: impl Fn(&World) -> bool) {
         let end = self.now_ms + 60_000;
         loop {
-            // What is said now is heard now, before any time passes.
+            // Deliver pending messages before any time passes.
             self.drain_sequencer();
             if condition(self) {
                 return;
@@ -309,7 +308,7 @@ impl World {
         }
     }
 
-    /// Lets time pass.
+    /// Advances simulated time.
     pub(crate) fn pass(&mut self, milliseconds: u64) {
         let end = self.now_ms + milliseconds;
         while self.now_ms < end {
@@ -317,7 +316,7 @@ impl World {
         }
     }
 
-    /// The events so far, a line each.
+    /// Returns the event log, one line for each event.
     pub(crate) fn story(&self) -> String {
         let line = |event: &Event| {
             format!("{} {} {} {} ({})", event.number, event.host, event.kind, event.text, event.cause)

@@ -1,3 +1,3 @@
-//! The ledger's rules by example, and all of its states for a small cluster.
+//! Tests of the ledger's rules by example.
 
 mod rules;

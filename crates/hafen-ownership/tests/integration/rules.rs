@@ -30,7 +30,7 @@ fn after(evidence: &[Evidence]) -> Claims {
     claims
 }
 
-/// Whether site 0 may do it beside one other site.
+/// Whether the ledger admits `op` on site 0, given one other site.
 fn passes(op: Op, rule: &Rule, claims: &Claims, standing: Standing, is_probed: bool) -> bool {
     admit(op, 0, rule, [Site { id: 1, claims, standing, is_probed }]).is_ok()
 }

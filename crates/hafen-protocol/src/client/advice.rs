@@ -1,37 +1,29 @@
-//! What a status advises an operator to do. Its texts are made from this, so that whoever follows them does what is meant.
+//! Advice for the operator in a status report, as data. The texts are generated from it, so text and intended action cannot
+//! diverge.
 
 use serde::{Deserialize, Serialize};
 
-/// A piece of advice.
+/// An action that the status recommends to the operator.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "do")]
 pub enum Advice {
     /// This host sees no other host: its own network may be down.
     LookAtNetwork,
-    /// Go on without a host; only where somebody has seen that it has no power, and it stays off.
-    ProceedWithout {
-        /// Its name.
-        host: String,
-    },
-    /// Vouch that a host is off; only where somebody has seen that it has no power.
-    ConfirmOff {
-        /// Its name.
-        host: String,
-    },
-    /// Restart a host by hand: it has to be fenced, and nothing can do that.
-    Restart {
-        /// Its name.
-        host: String,
-    },
+    /// Proceed without a host, but only if the operator has seen that it has no power, and it stays off.
+    ProceedWithout { host: String },
+    /// Confirm that a host is off, but only if the operator has seen that it has no power.
+    ConfirmOff { host: String },
+    /// Restart a host by hand: it has to be fenced, and nothing can fence it.
+    Restart { host: String },
     /// This host was removed from the cluster, and has to leave it.
     Leave,
-    /// Something that a newer release advises.
+    /// Advice from a newer release.
     #[serde(other)]
     Other,
 }
 
 impl Advice {
-    /// The host that somebody must have seen without power before the advice may be followed.
+    /// The host that the operator must have seen without power before following the advice.
     #[must_use]
     pub fn needs_off(&self) -> Option<&str> {
         match self {
@@ -40,7 +32,7 @@ impl Advice {
         }
     }
 
-    /// The advice as a sentence, with what must be true first.
+    /// The advice as a sentence, including its precondition.
     #[must_use]
     pub fn text(&self) -> String {
         match self {

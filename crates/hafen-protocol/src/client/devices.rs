@@ -1,28 +1,27 @@
-//! What the fencings on record say of the devices themselves.
+//! Finds failed fence devices in the fencing history.
 
 use std::collections::BTreeMap;
 
 use crate::message::FenceTry;
 
-/// A fence device that failed when it was last told to do its work.
+/// A fence device that failed in the last fencing that needed it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FailedDevice {
-    /// The device.
     pub device: String,
-    /// What is wrong, in a sentence without its full stop.
+    /// The problem, as a sentence without its full stop.
     pub what: String,
-    /// What to do.
+    /// A hint on how to fix the problem.
     pub mend: String,
 }
 
-/// The devices whose last real attempt failed. `fencings` are a target and the devices that were tried for it, the oldest first.
-/// What a device merely reads proves nothing: it may answer, and not be allowed to switch.
+/// Returns the devices whose last real attempt failed. Each item of `fencings` is a target and the attempts on it, oldest first.
+/// A successful query proves nothing: a device may answer and still lack the permission to switch power.
 pub fn failed_devices<'a>(fencings: impl Iterator<Item = (&'a str, &'a [FenceTry])>) -> Vec<FailedDevice> {
     let mut last = BTreeMap::new();
     for (target, tried) in fencings {
         let switched = |one: &&FenceTry| matches!(one.action.as_str(), "off" | "on" | "reboot");
         let reads = tried.iter().filter(|one| !switched(one) && !one.succeeded);
-        // One that could not even be read was not told to switch.
+        // A failed query counts too, because the device then got no command to switch.
         for one in reads.chain(tried.iter().filter(switched)) {
             last.insert(one.device.as_str(), (target, one));
         }

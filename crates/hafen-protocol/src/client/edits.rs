@@ -1,26 +1,22 @@
-//! The meaning of an [`Edit`]. The coordinator and a client's preview share it, so they cannot disagree.
+//! Applies an [`Edit`] to a CIB. The coordinator and a client's preview share this code, so they cannot disagree.
 
 use hafen_cib::xml::{Document, Element, NodeId};
 use hafen_cib::{Cib, PatchError, Patchset};
 
 use super::{Edit, Failure};
 
-/// Returns a copy of the configuration with the edits applied in their order.
-///
-/// # Errors
-///
-/// An edit cannot be made.
+/// Returns a copy of the configuration with the edits applied in order.
 pub fn edited(cib: &Cib, edits: &[Edit]) -> Result<Cib, Failure> {
     let mut after = cib.clone();
     edits.iter().try_for_each(|edit| apply_one(&mut after, edit))?;
-    // The file may have been saved by somebody who may not read secrets.
+    // The file may have been saved by a user who may not read secrets, so it may contain masks.
     if edits.iter().any(|edit| matches!(edit, Edit::ReplaceAll { .. })) {
         hafen_vm::secrets::restore(cib, &mut after);
     }
     Ok(after)
 }
 
-/// Adapts edits that were made on a partial or masked copy. The digests in a patchset are those of that copy.
+/// Removes the digests from patchsets that were made on a partial or masked copy, because they match only that copy.
 #[must_use]
 pub fn without_digests(edits: &[Edit]) -> Vec<Edit> {
     let mut edits = edits.to_vec();
@@ -175,10 +171,6 @@ fn set_pair(cib: &mut Cib, owner: NodeId, kind: &str, set_id: &str, name: &str, 
 }
 
 /// Parses the XML of an edit.
-///
-/// # Errors
-///
-/// It is not well-formed.
 pub fn parse_fragment(xml: &str) -> Result<Document, Failure> {
     Document::parse(xml).map_err(|error| Failure::invalid(error.to_string(), "mend the XML at that place"))
 }

@@ -1,4 +1,4 @@
-//! The state of the cluster, as clients are told it.
+//! The cluster status that a daemon reports to clients.
 
 use std::collections::BTreeMap;
 
@@ -10,30 +10,29 @@ use crate::message::Alarm;
 /// The state of the cluster as one daemon sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct StatusReport {
-    /// The host that answers.
+    /// The host that made this report.
     pub host: String,
-    /// The cluster's name.
     pub cluster: String,
     /// The coordinator (DC), when one is elected.
     pub coordinator: Option<String>,
-    /// Whether this part of the cluster has quorum.
+    /// Whether this partition has quorum.
     pub quorate: bool,
-    /// Why this host has no view of its cluster, where it has none: what was lost, by name.
+    /// The reason, if this host has lost its bus and so has no view of the cluster.
     #[serde(default)]
     pub bus_lost: Option<String>,
-    /// When the host that answers stops what it runs because it has no quorum, if that does not return.
+    /// Time until this host stops its resources, unless quorum returns.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stops_in_seconds: Option<u64>,
-    /// What keeps the cluster from being settled, in a sentence; nothing when it is settled.
+    /// One sentence on what the cluster is waiting for, or `None` if it is settled.
     pub waiting_for: Option<String>,
     /// The version of the configuration, `admin_epoch.epoch.num_updates`.
     pub version: String,
     /// The digest of the configuration.
     pub digest: String,
-    /// Whether all that this host knows of the configuration is on its disk; nothing where its disk does not take writes.
+    /// Whether this host has written all of its configuration to disk. `None` if the disk is not writable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on_disk: Option<bool>,
-    /// The plan that is carried out, if one is.
+    /// The transition in progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transition: Option<TransitionReport>,
     /// All configured hosts.
@@ -41,26 +40,25 @@ pub struct StatusReport {
     /// The remote nodes and guest nodes that have joined.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub remote_nodes: Vec<RemoteReport>,
-    /// All resources.
     pub resources: Vec<ResourceReport>,
-    /// Fencings in flight and the last ones.
+    /// Fencings in progress and recent ones, as text.
     pub fencings: Vec<String>,
-    /// Failed operations that are on record.
+    /// Recorded failed operations, as text.
     pub failures: Vec<String>,
-    /// The same as they are on record.
+    /// Recorded failed operations, as data.
     #[serde(default)]
     pub failed_operations: Vec<FailedOperation>,
-    /// Constraints left over from moves, each with what clears it.
+    /// Constraints left over from moves, each with how to clear it.
     pub leftovers: Vec<String>,
     /// Warnings for the operator (no fencing, full disk, …). The gaps of `protection` come first.
     pub warnings: Vec<String>,
-    /// What should protect the cluster against failures and does not, the worst first.
+    /// Gaps in the cluster's protection against failures, worst first.
     #[serde(default)]
     pub protection: Vec<ProtectionGap>,
-    /// What ran on several hosts at once, and nobody has acknowledged.
+    /// Unacknowledged alarms about resources that ran on several hosts at once.
     #[serde(default)]
     pub alarms: Vec<Alarm>,
-    /// What the texts above advise to do, as data.
+    /// The advice in the texts above, as data.
     #[serde(default)]
     pub advice: Vec<Advice>,
 }
@@ -79,16 +77,15 @@ impl StatusReport {
     }
 }
 
-/// Something that should protect the cluster and does not.
+/// A protection against failures that is disabled or does not work.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct ProtectionGap {
-    /// How bad it is.
     pub extent: GapExtent,
-    /// What is wrong and what follows from it.
+    /// The problem and its consequence.
     pub what: String,
-    /// What to do about it.
+    /// A hint on how to close the gap.
     pub fix: String,
-    /// The lost host that it is about, where it is that nothing can fence it.
+    /// The lost host, if the gap is that nothing can fence it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
 }
@@ -99,7 +96,7 @@ impl std::fmt::Display for ProtectionGap {
     }
 }
 
-/// How bad a gap in the protection is.
+/// The severity of a protection gap.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum GapExtent {
@@ -112,46 +109,45 @@ pub enum GapExtent {
     Off,
 }
 
-/// How far a plan has come.
+/// The progress of a transition.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct TransitionReport {
-    /// Its number, as its coordinator counts.
+    /// The transition's number, as counted by its coordinator.
     pub number: u64,
-    /// How many steps it has; nothing where a host answers that does not coordinate: it knows what it is ordered to do.
+    /// The number of steps. `None` if the reporting host is not the coordinator, and so knows only the dispatched operations.
     pub steps: Option<u64>,
-    /// How many of them ended as planned.
+    /// The number of steps that ended as planned.
     pub done: u64,
-    /// How many ended otherwise.
+    /// The number of steps that failed.
     pub failed: u64,
-    /// What has begun and not ended, in words: [`UNDER_WAY_MAXIMUM`] at most.
+    /// Descriptions of the steps in progress, at most [`UNDER_WAY_MAXIMUM`].
     pub under_way: Vec<String>,
-    /// Why nothing more of it begins, where it was aborted.
+    /// The reason, if the transition was aborted.
     pub aborted: Option<String>,
 }
 
-/// So many steps that are under way a report names.
+/// Limit of steps in progress that a report lists.
 pub const UNDER_WAY_MAXIMUM: usize = 16;
 
-/// An operation that failed, as it is on record.
+/// A recorded failure of an operation.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct FailedOperation {
-    /// The resource, by its name in the host's history.
+    /// The resource's name in the host's history.
     pub resource: String,
-    /// Where.
     pub host: String,
     /// `start`, `monitor`, ….
     pub task: String,
-    /// 0 for one that does not recur.
+    /// 0 for an operation that does not recur.
     pub interval_ms: u64,
     /// The agent's exit status.
     pub rc: i32,
     /// Pacemaker's `op-status`.
     pub op_status: i32,
-    /// What the agent gave as its reason.
+    /// The agent's exit reason.
     pub reason: String,
-    /// The end of what it wrote.
+    /// The end of the agent's error output.
     pub output: String,
-    /// When it was first seen, in seconds since the Unix epoch.
+    /// When the failure was first seen, in seconds since the Unix epoch.
     pub at: u64,
     /// How long the agent ran, in milliseconds.
     pub took_ms: u64,
@@ -160,35 +156,34 @@ pub struct FailedOperation {
 /// A host in the status.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct HostReport {
-    /// Its name.
     pub name: String,
-    /// Its number.
+    /// The host's node ID.
     pub id: u32,
     /// `online`, `joining`, `standby`, `maintenance`, `daemon lost`, `unclean`, `offline`.
     pub state: String,
-    /// Why it is so, if there is something to say.
+    /// The reason for the state. May be empty.
     pub reason: String,
     /// Transient and permanent attributes.
     pub attributes: BTreeMap<String, String>,
-    /// How long it has been on, in seconds.
+    /// Uptime.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub up_seconds: Option<u64>,
-    /// How much of all its cores is used, in percent.
+    /// CPU usage, in percent of all cores.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cpu_percent: Option<u32>,
-    /// Its memory, in MiB.
+    /// Total memory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory_mib: Option<u64>,
-    /// What of it is free for programs, in MiB.
+    /// Memory that is available to programs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub available_mib: Option<u64>,
-    /// The links to it of the host that answers.
+    /// The links from the reporting host to this one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub links: Vec<LinkReport>,
 }
 
 impl HostReport {
-    /// Whether its daemon takes part in the cluster.
+    /// Whether the host's daemon takes part in the cluster.
     #[must_use]
     pub fn is_member(&self) -> bool {
         matches!(self.state.as_str(), "online" | "standby" | "maintenance")
@@ -198,51 +193,49 @@ impl HostReport {
 /// A remote node or guest node in the status.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct RemoteReport {
-    /// Its name.
     pub name: String,
     /// `online`, `standby`, `maintenance`, `unclean`, `offline`.
     pub state: String,
-    /// Why it is so, if there is something to say.
+    /// The reason for the state. May be empty.
     pub reason: String,
-    /// The host that is connected to it.
+    /// The host that is connected to the node.
     pub host: Option<String>,
-    /// Of a guest node: the resource of its virtual machine.
+    /// For a guest node: the resource of its VM.
     pub machine: Option<String>,
 }
 
 /// A link between two hosts.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct LinkReport {
-    /// Its number.
+    /// The link's number.
     pub link: u8,
     /// Whether packets go both ways.
     pub connected: bool,
-    /// When the other host was last heard on it, in milliseconds since the Unix epoch; nothing: never since the daemon started.
+    /// When the other host was last heard on this link, in milliseconds since the Unix epoch. `None` if never since the daemon
+    /// started.
     pub heard_ms: Option<u64>,
 }
 
-/// The transient attribute of a host that left while something still ran on it: the names of those resources. Pacemaker's tools
-/// show no attribute that begins with `#`.
+/// The transient attribute that lists the resources still running on a host when it left. Pacemaker's tools hide attributes that
+/// begin with `#`.
 pub const LEFT_RUNNING: &str = "#left-running";
 
-/// The state of a resource of which the host that answers cannot know whether it runs: it has no quorum, and does not see all
-/// others.
+/// The state of a resource if the reporting host cannot know whether it runs, because it has no quorum and does not see all other
+/// hosts.
 pub const UNKNOWN: &str = "unknown";
 
 /// A resource in the status.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct ResourceReport {
-    /// Its id.
     pub id: String,
-    /// `ocf:hafen:qemu`.
+    /// The agent, such as `ocf:hafen:qemu`.
     pub agent: String,
-    /// Whether it is a virtual machine.
     pub virtual_machine: bool,
     /// `running`, `stopped`, `starting`, `stopping`, `migrating`, `failed`, `blocked`, `unknown`.
     pub state: String,
-    /// Where it is active.
+    /// The hosts on which the resource is active.
     pub hosts: Vec<String>,
-    /// Why it is so, if there is something to say.
+    /// The reason for the state. May be empty.
     pub reason: String,
     /// Why a VM in the state `running` is paused.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -250,19 +243,20 @@ pub struct ResourceReport {
     /// The operation, fencing or pause that delays its start: `the stop of db on host2`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for: Option<String>,
-    /// Since when it runs without having been stopped, in milliseconds since the Unix epoch, as far back as the answering host's log goes.
+    /// Since when the resource has run without a stop, in milliseconds since the Unix epoch, as far back as the reporting host's
+    /// log goes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since_ms: Option<u64>,
-    /// How long its last start took, in milliseconds.
+    /// Duration of the last start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start_took_ms: Option<u64>,
-    /// How long its last live migration took, in milliseconds.
+    /// Duration of the last live migration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub move_took_ms: Option<u64>,
-    /// Of a virtual machine: how much of one core it uses, in percent.
+    /// For a VM: CPU usage, in percent of one core.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cpu_percent: Option<u32>,
-    /// Of a virtual machine: its memory that is in use, in MiB.
+    /// For a VM: memory in use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory_mib: Option<u64>,
 }

@@ -4,10 +4,10 @@
 
 use super::{AttributeMode, Request};
 
-/// What a user needs while ACLs are on.
+/// The right that a user needs while ACLs are enabled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum UserRight<'a> {
-    /// Nothing. The answer has only what the user may read.
+    /// No right. The reply contains only what the user may read.
     Filtered,
     /// Write access to all that the change touches. The coordinator checks it.
     Change,
@@ -29,7 +29,7 @@ pub enum UserRight<'a> {
         name: &'a str,
         /// The new value, if any.
         value: Option<&'a str>,
-        /// Whether it sets a delay, which holds for all nodes.
+        /// Whether the request sets a delay, which applies to all nodes.
         delays: bool,
     },
     /// Write access to the state of a host, or of all.
@@ -42,14 +42,13 @@ pub enum UserRight<'a> {
     Root,
 }
 
-/// What a remote node, guest node or container may do with a request.
+/// The right that a remote node, guest node or container has for a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NodeRight {
-    /// It gets the answer, with secrets masked.
+    /// The node gets the reply, with secrets masked.
     Read,
-    /// It may set its own attributes. A container may also set those that are named after its resource.
+    /// The node may set its own attributes. A container may also set those that are named after its resource.
     OwnAttributes,
-    /// It is refused.
     Denied,
 }
 
@@ -58,7 +57,7 @@ pub enum NodeRight {
 pub struct Required<'a> {
     /// For a user, on the socket or through the web console.
     pub user: UserRight<'a>,
-    /// For a node that is no host.
+    /// For a remote node, guest node or container.
     pub node: NodeRight,
 }
 

@@ -2,10 +2,10 @@
 
 use super::{ResourceReport, UNKNOWN};
 
-/// What a resource is doing, as far as the answering host knows.
+/// The state of a resource, as far as the reporting host knows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ResourceState {
-    /// It is active on a host that answers.
+    /// The resource is active on a reachable host.
     Running,
     /// The VM is on a host, but its CPUs are halted.
     Paused,
@@ -15,18 +15,18 @@ pub enum ResourceState {
     Stopping,
     /// A live migration is in progress.
     Migrating,
-    /// It is known to be active nowhere.
+    /// The resource is known to be active nowhere.
     Stopped,
-    /// The same, after a failure.
+    /// The resource is stopped after a failure.
     Failed,
-    /// Its stop has failed, and its host may not be fenced.
+    /// The resource's stop has failed, and fencing its host is not allowed.
     Blocked,
-    /// It may run on a host that is lost, out of sight or not yet probed. It is neither running nor down.
+    /// The resource may run on a host that is lost, unreachable or not yet probed. It counts as neither running nor down.
     Unknown,
 }
 
 impl ResourceState {
-    /// The word that users and programs get.
+    /// The state's name, as users and programs see it.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -44,7 +44,7 @@ impl ResourceState {
 }
 
 impl ResourceReport {
-    /// Its state. A word from a newer release counts as unknown.
+    /// Parses the state. A name from a newer release counts as unknown.
     #[must_use]
     pub fn resource_state(&self) -> ResourceState {
         use ResourceState::{

@@ -1,4 +1,4 @@
-//! Drives a cluster and remembers everything.
+//! Drives a cluster under test, and records all deliveries.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,27 +7,27 @@ use super::{Cluster, HOSTS};
 use crate::quorum::QuorumJoiner;
 use crate::view::{Delivery, HostId, Incarnation, MemberId, Transmission, View};
 
-/// How often time is let pass before a wait is given up …
+/// Limit of rounds before a wait times out.
 const ROUNDS_MAXIMUM: u32 = 1500;
 
-/// … and how much of it each time, in milliseconds.
+/// Time that passes in each round of a wait.
 const ROUND_MS: u64 = 20;
 
 /// A cluster under test.
 pub struct Harness<'a> {
     cluster: &'a mut dyn Cluster,
-    /// All that was delivered.
+    /// All messages sent and delivered.
     pub history: History,
     views: BTreeMap<MemberId, View>,
     quorum: BTreeMap<MemberId, QuorumJoiner>,
-    /// The daemon of each host that runs, and the last incarnation used.
+    /// The running daemon of each host. `incarnations` has the last incarnation that each host used.
     running: BTreeMap<HostId, MemberId>,
     incarnations: BTreeMap<HostId, u64>,
     next_number: u64,
 }
 
 impl<'a> Harness<'a> {
-    /// All hosts are off.
+    /// Creates a harness with all hosts off.
     pub fn new(cluster: &'a mut dyn Cluster) -> Harness<'a> {
         let exact_streams = cluster.exact_streams();
         Harness {
@@ -42,9 +42,6 @@ impl<'a> Harness<'a> {
     }
 
     /// Boots all hosts, starts all daemons, and waits until they share a view with quorum.
-    ///
-    /// # Errors
-    /// When that does not come about.
     pub fn start(&mut self) -> Result<(), String> {
         for host in 1..=HOSTS {
             self.host_up(HostId(host));
@@ -64,7 +61,7 @@ impl<'a> Harness<'a> {
         self.cluster.host_down(host);
     }
 
-    /// Starts a new run of a host's daemon, unless one runs.
+    /// Starts a new incarnation of a host's daemon, unless one is running.
     pub fn join(&mut self, host: HostId) -> MemberId {
         if let Some(&member) = self.running.get(&host) {
             return member;
@@ -84,14 +81,14 @@ impl<'a> Harness<'a> {
         }
     }
 
-    /// Lets a host's daemon leave in good order.
+    /// Makes a host's daemon leave cleanly.
     pub fn leave(&mut self, host: HostId) {
         if let Some(member) = self.running.remove(&host) {
             self.cluster.transmit(member, Transmission::Leave);
         }
     }
 
-    /// Lets only hosts of the same part reach each other.
+    /// Partitions the network: only hosts in the same part reach each other.
     pub fn partition(&mut self, parts: &[&[u32]]) {
         let parts: Vec<BTreeSet<HostId>> =
             parts.iter().map(|part| part.iter().copied().map(HostId).collect()).collect();
@@ -124,7 +121,7 @@ impl<'a> Harness<'a> {
         Some(bytes)
     }
 
-    /// Hands over a transmission as it is.
+    /// Passes a raw transmission to the cluster, without recording it.
     pub fn send(&mut self, from: MemberId, transmission: Transmission) {
         self.cluster.transmit(from, transmission);
     }
@@ -134,20 +131,17 @@ impl<'a> Harness<'a> {
         self.next_number
     }
 
-    /// The daemon that runs on a host.
-    ///
-    /// # Errors
-    /// When none does.
+    /// Returns the daemon that runs on a host, or an error if there is none.
     pub fn member(&self, host: u32) -> Result<MemberId, String> {
         self.running.get(&HostId(host)).copied().ok_or_else(|| format!("no daemon runs on host {host}"))
     }
 
-    /// The view that a host's daemon was told last.
+    /// The last view that was delivered to a host's daemon.
     pub fn view(&self, host: u32) -> Option<&View> {
         self.views.get(self.running.get(&HostId(host))?)
     }
 
-    /// What a host's daemon knows of its view's quorum.
+    /// Whether the view of a host's daemon has quorum, or `None` if the daemon does not know.
     pub fn quorate(&self, host: u32) -> Option<bool> {
         self.quorum.get(self.running.get(&HostId(host))?)?.quorate()
     }
@@ -157,12 +151,12 @@ impl<'a> Harness<'a> {
         self.running.get(&HostId(host)).map(|&member| self.history.messages_of(member)).unwrap_or_default()
     }
 
-    /// The stream messages that a host's daemon has got.
+    /// The stream messages that a host's daemon has received.
     pub fn streamed(&self, host: u32) -> Vec<&[u8]> {
         self.running.get(&HostId(host)).map(|&member| self.history.streams_of(member)).unwrap_or_default()
     }
 
-    /// Lets some time pass.
+    /// Advances time, and records the deliveries.
     pub fn advance(&mut self, milliseconds: u64) {
         for (to, delivery) in self.cluster.advance(milliseconds) {
             match &delivery {
@@ -183,10 +177,7 @@ impl<'a> Harness<'a> {
         }
     }
 
-    /// Lets time pass until something holds.
-    ///
-    /// # Errors
-    /// When it does not within 30 seconds of the cluster's time.
+    /// Advances time until `holds` is true. Fails after 30 seconds of the cluster's time.
     pub fn wait(&mut self, what: &str, holds: impl Fn(&Harness<'_>) -> bool) -> Result<(), String> {
         for _ in 0..ROUNDS_MAXIMUM {
             if holds(self) {
@@ -197,10 +188,7 @@ impl<'a> Harness<'a> {
         Err(format!("never came about: {what}; views: {:?}", self.views.values().collect::<Vec<_>>()))
     }
 
-    /// Waits until the daemons of exactly these hosts share a view, and know whether it has quorum: if they are most.
-    ///
-    /// # Errors
-    /// When that does not come about.
+    /// Waits until the daemons of exactly these hosts share a view, and report quorum if and only if they are a majority.
     pub fn wait_together(&mut self, what: &str, hosts: &[u32]) -> Result<(), String> {
         let set: BTreeSet<HostId> = hosts.iter().copied().map(HostId).collect();
         let most = hosts.len() * 2 > HOSTS as usize;
@@ -213,10 +201,7 @@ impl<'a> Harness<'a> {
         })
     }
 
-    /// Runs all checks over everything that was delivered so far.
-    ///
-    /// # Errors
-    /// The first broken promise.
+    /// Runs all checks on the deliveries so far, and returns the first violation as an error.
     pub fn check(&self) -> Result<(), String> {
         check(&self.history)
     }

@@ -1,4 +1,4 @@
-//! Named checks over everything that was delivered.
+//! Checks the recorded deliveries against the guarantees of the bus.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ pub(super) struct Payload {
     pub(super) to: Option<MemberId>,
     /// Grows with every message of a test.
     pub(super) number: u64,
-    /// For streams: the view in which the sender was seen.
+    /// For a stream message: the sender's view at the time of sending, as the test saw it.
     pub(super) view: Option<ViewId>,
 }
 
@@ -35,7 +35,7 @@ pub struct History {
     deliveries: BTreeMap<MemberId, Vec<Delivery>>,
 }
 
-/// What a member delivered in one view.
+/// The messages that a member delivered in one view.
 struct Stay<'a> {
     view: &'a View,
     messages: Vec<(MemberId, &'a [u8])>,
@@ -51,7 +51,6 @@ impl History {
         self.sent.insert(payload);
     }
 
-    /// Adds a delivery.
     pub fn delivered(&mut self, to: MemberId, delivery: Delivery) {
         self.deliveries.entry(to).or_default().push(delivery);
     }
@@ -79,7 +78,7 @@ impl History {
         bytes.collect()
     }
 
-    /// A member's views with what it delivered in each. A loss of the bus ends a stay without a next one.
+    /// Returns a member's views, each with its deliveries. `None` marks a loss of the bus.
     fn stays(&self, member: MemberId) -> Result<Vec<Option<Stay<'_>>>, String> {
         let mut stays: Vec<Option<Stay<'_>>> = Vec::new();
         for delivery in self.of(member) {
@@ -105,10 +104,7 @@ impl History {
 
 type Stays<'a> = BTreeMap<MemberId, Vec<Option<Stay<'a>>>>;
 
-/// Runs all checks.
-///
-/// # Errors
-/// The first broken promise, by the name of its check.
+/// Runs all checks, and returns the first violation as an error that begins with the name of its check.
 pub fn check(history: &History) -> Result<(), String> {
     let mut stays: Stays<'_> = BTreeMap::new();
     for &member in history.deliveries.keys() {
@@ -129,7 +125,7 @@ fn all<'a, 'b>(stays: &'b Stays<'a>) -> impl Iterator<Item = (MemberId, &'b Stay
     stays.iter().flat_map(|(&member, stays)| stays.iter().flatten().map(move |stay| (member, stay)))
 }
 
-/// A view's name means the same view to all, and each is in its own views.
+/// A view ID means the same view on all members, and each member is in its own views.
 fn views_agree(stays: &Stays<'_>) -> Result<(), String> {
     let mut known: BTreeMap<ViewId, &View> = BTreeMap::new();
     for (member, stay) in all(stays) {
@@ -170,7 +166,7 @@ fn senders_are_members(stays: &Stays<'_>) -> Result<(), String> {
     Ok(())
 }
 
-/// Nothing is delivered that was not sent, or twice to one member, or under another's name.
+/// Every delivered message was sent by its claimed sender, and reaches each member at most once.
 fn sent_once_delivered_once(history: &History, stays: &Stays<'_>) -> Result<(), String> {
     for (member, stays) in stays {
         let mut seen = BTreeSet::new();
@@ -236,8 +232,9 @@ fn total_order(stays: &Stays<'_>) -> Result<(), String> {
     Ok(())
 }
 
-/// Members that are in a view and in the next one of one of them have the same view before it, and delivered the same
-/// messages there. So a host or process that was away is missing from some view of those who stayed.
+/// If a member sees another member in two consecutive views, the other also went directly from the first to the second, and
+/// delivered the same messages in the first. So a host or process that was away is missing from some view of the members that
+/// stayed.
 fn pass_together(stays: &Stays<'_>) -> Result<(), String> {
     for (one, ones) in stays {
         for pair in ones.windows(2) {
@@ -264,7 +261,7 @@ fn pass_together(stays: &Stays<'_>) -> Result<(), String> {
     Ok(())
 }
 
-/// A stream's messages come in order, in a view shared with the sender, and none when that view is over.
+/// Stream messages arrive in order, in a view shared with the sender, and never after that view has ended.
 fn streams(history: &History, stays: &Stays<'_>) -> Result<(), String> {
     let mut last: BTreeMap<(MemberId, MemberId), u64> = BTreeMap::new();
     for (member, stay) in all(stays) {

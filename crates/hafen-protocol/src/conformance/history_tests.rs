@@ -1,4 +1,4 @@
-//! Each check finds its own kind of broken promise.
+//! Each check detects its own kind of violation.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,7 +26,7 @@ fn message(from: u32, number: u64) -> Delivery {
     Delivery::Message { from: member(from), bytes: payload(from, number).to_bytes() }
 }
 
-/// Numbers 1 to 3 were sent by host 1, 4 by host 2.
+/// Returns the name of the failed check, or an empty string. Host 1 sent messages 1 to 3, and host 2 sent message 4.
 fn verdict(deliveries: &[(u32, &[Delivery])]) -> String {
     let mut history = History::new(true);
     for number in 1..=3 {
@@ -47,7 +47,7 @@ fn verdict(deliveries: &[(u32, &[Delivery])]) -> String {
 fn good_histories_pass() {
     let both = [view(1, &[1, 2]), message(1, 1), message(2, 4), view(2, &[1, 2])];
     assert_eq!(verdict(&[(1, &both), (2, &both)]), "");
-    // Another rest of the order on the other side of a partition.
+    // The two sides of a partition may deliver different prefixes of the order.
     let one = [view(1, &[1, 2]), message(1, 1), message(1, 2), view(2, &[1])];
     assert_eq!(verdict(&[(1, &one), (2, &both[..2])]), "");
 }

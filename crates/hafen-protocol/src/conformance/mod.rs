@@ -1,7 +1,7 @@
-//! The contract as tests, for every engine: scripts that drive a cluster, and named checks over all that was delivered.
+//! Conformance tests for every bus implementation: scripts that drive a cluster, and named checks of all deliveries.
 //!
-//! An engine's own tests implement [`Cluster`] and run [`SCRIPTS`] and [`storm`]. Nothing here panics: a broken promise
-//! is an error that names the check.
+//! An implementation's own tests implement [`Cluster`] and run [`SCRIPTS`] and [`storm`]. Nothing here panics: a violation is an
+//! error that names the check.
 
 mod harness;
 mod history;
@@ -15,11 +15,11 @@ pub use harness::Harness;
 pub use history::{History, check};
 pub use scripts::{SCRIPTS, Script, storm};
 
-/// Hosts that the scripts use, numbered from 1. A cluster under test has exactly these, all off at first, and a
-/// majority as its quorum.
+/// The number of hosts that the scripts use, numbered from 1. A cluster under test has exactly these, all off at first, and needs
+/// a majority for quorum.
 pub const HOSTS: u32 = 3;
 
-/// What drives an engine.
+/// The interface through which the tests drive a bus implementation.
 pub trait Cluster {
     /// Boots a host: it takes part in rings, without a daemon yet.
     fn host_up(&mut self, host: HostId);
@@ -29,16 +29,15 @@ pub trait Cluster {
     fn join(&mut self, member: MemberId);
     /// Kills a daemon.
     fn kill(&mut self, member: MemberId);
-    /// Lets a daemon send.
+    /// Makes a daemon send a transmission.
     fn transmit(&mut self, from: MemberId, transmission: Transmission);
-    /// Lets only hosts of the same part reach each other.
+    /// Partitions the network: only hosts in the same part reach each other.
     fn partition(&mut self, parts: &[BTreeSet<HostId>]);
     /// Heals all links.
     fn heal(&mut self);
-    /// Lets time pass, at most that many milliseconds, and gives what was delivered meanwhile: for each member in the
-    /// order of its deliveries.
+    /// Advances time by at most `milliseconds`, and returns the deliveries in that time, in order for each member.
     fn advance(&mut self, milliseconds: u64) -> Vec<(MemberId, Delivery)>;
-    /// Whether a stream's message arrives in exactly the view that the test had seen its sender in. Only an engine
-    /// that is driven without concurrency can promise that.
+    /// Whether a stream message arrives in exactly the view in which the test saw its sender. Only an implementation that is
+    /// driven without concurrency can guarantee that.
     fn exact_streams(&self) -> bool;
 }

@@ -1,4 +1,4 @@
-//! What is done to a cluster under test.
+//! Test scripts for a bus implementation.
 
 use super::harness::Harness;
 use super::{Cluster, HOSTS};
@@ -7,7 +7,7 @@ use crate::sequencer::Dice;
 use crate::transport::Transport;
 use crate::view::{Delivery, HostId, MESSAGE_BYTES_MAXIMUM, Transmission, View};
 
-/// A script: drives a fresh cluster, and says what was broken.
+/// A script drives a fresh cluster, and returns the first violation as an error.
 pub type Script = fn(&mut dyn Cluster) -> Result<(), String>;
 
 /// All scripts by name.
@@ -22,7 +22,7 @@ pub const SCRIPTS: &[(&str, Script)] = &[
     ("longest_messages_and_garbage", longest_messages_and_garbage),
 ];
 
-/// How often a storm's last message is sent again in another view.
+/// Limit of attempts to send a storm's last message, each in a new view.
 const TRIES_MAXIMUM: u32 = 10;
 
 fn ensure(holds: bool, what: &str) -> Result<(), String> {
@@ -208,10 +208,8 @@ fn longest_messages_and_garbage(cluster: &mut dyn Cluster) -> Result<(), String>
     harness.check()
 }
 
-/// Does at random whatever can be done, checks, mends everything, and checks that the cluster works again.
-///
-/// # Errors
-/// The first broken promise.
+/// Injects random faults and traffic, repairs all faults, and checks that the cluster works again. Returns the first violation as
+/// an error.
 pub fn storm(cluster: &mut dyn Cluster, seed: u64, steps: u32) -> Result<(), String> {
     let mut dice = Dice::new(seed);
     let mut harness = Harness::new(cluster);
@@ -224,7 +222,8 @@ pub fn storm(cluster: &mut dyn Cluster, seed: u64, steps: u32) -> Result<(), Str
         harness.host_up(HostId(host));
         harness.join(HostId(host));
     }
-    // What breaks may be noticed only now: what was sent before may be lost then, what is sent after it not.
+    // A fault may be detected only at this point. A message sent before the view changes may be lost, but one sent after it may
+    // not.
     for _ in 0..TRIES_MAXIMUM {
         harness.wait_together("after the storm all are together", &[1, 2, 3])?;
         let view = harness.view(2).map(View::id);

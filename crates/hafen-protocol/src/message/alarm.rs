@@ -1,48 +1,48 @@
-//! What was found running twice, and what operators have seen to.
+//! Alarms about resources that ran twice, and their acknowledgement by an operator.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-/// A resource that was found running on several hosts at once. It stays on record until somebody acknowledges it.
+/// A resource that was found running on several hosts at once. The alarm stays until an operator acknowledges it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Alarm {
-    /// The resource, by its name in the hosts' histories.
+    /// The resource's name in the hosts' histories.
     pub resource: String,
-    /// Since when it ran twice, in seconds since the Unix epoch.
+    /// Start of the double run, in seconds since the Unix epoch.
     pub since: u64,
-    /// Whether `since` is only the time at which it was noticed. It may have begun much earlier.
+    /// Whether `since` is only the time of detection. The double run may have begun much earlier.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub beginning_unknown: bool,
-    /// Whether it is about a clone with more promoted instances than allowed. Hosts and times are then those of that role.
+    /// Whether the alarm is about a clone with more promoted instances than allowed. Hosts and times then refer to that role.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub promoted: bool,
-    /// The hosts that ran it, by name, and since when each of them did, in seconds since the Unix epoch.
+    /// The names of the hosts that ran the resource, each with its start time in seconds since the Unix epoch.
     pub hosts: BTreeMap<String, u64>,
-    /// Until when it ran twice, in seconds since the Unix epoch; nothing: it still does, or nobody saw the end.
+    /// End of the double run, in seconds since the Unix epoch. `None` if it continues or its end was not observed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<u64>,
-    /// Who acknowledged it, and when in seconds since the Unix epoch; nothing: nobody has.
+    /// The time of the acknowledgement in seconds since the Unix epoch, and the operator who gave it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub acknowledged: Option<(u64, String)>,
 }
 
 impl Alarm {
-    /// The hosts in a sentence.
+    /// The host names, joined with "and".
     #[must_use]
     pub fn hosts_in_words(&self) -> String {
         let names: Vec<&str> = self.hosts.keys().map(String::as_str).collect();
         names.join(" and ")
     }
 
-    /// What happened, without the times.
+    /// Describes the alarm without its times.
     #[must_use]
     pub fn summary(&self) -> String {
         let verb = if self.promoted { "was promoted" } else { "ran" };
         format!("{} {verb} on {} at the same time", self.resource, self.hosts_in_words())
     }
 
-    /// From when to when, and what follows from it. `moment` words a time in milliseconds since the Unix epoch.
+    /// Describes the period and the consequence. `moment` formats a time in milliseconds since the Unix epoch.
     #[must_use]
     pub fn span(&self, moment: &dyn Fn(u64) -> String) -> String {
         let at = |seconds: u64| moment(seconds.saturating_mul(1000));
@@ -57,7 +57,7 @@ impl Alarm {
         format!("from {}{until}. Its data may be damaged", at(self.since))
     }
 
-    /// What happened, and what to do. `moment` words a time in milliseconds since the Unix epoch.
+    /// Describes the alarm and the next step. `moment` formats a time in milliseconds since the Unix epoch.
     #[must_use]
     pub fn text(&self, moment: &dyn Fn(u64) -> String) -> String {
         let (resource, summary, span) = (&self.resource, self.summary(), self.span(moment));
@@ -65,17 +65,17 @@ impl Alarm {
     }
 }
 
-/// An operator has seen to something: it goes from the status.
+/// An operator's acknowledgement, which removes alarms or finished fencings from the status.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Acknowledgement {
-    /// The resources whose alarms are meant.
+    /// The resources whose alarms are acknowledged.
     #[serde(default)]
     pub alarms: BTreeSet<String>,
-    /// The hosts whose ended fencings are forgotten, by name.
+    /// The names of the hosts whose finished fencings are erased.
     #[serde(default)]
     pub fencings: BTreeSet<String>,
-    /// Who it was.
+    /// The operator, for the record.
     pub origin: String,
-    /// When, in milliseconds since the Unix epoch.
+    /// Time of the acknowledgement, in milliseconds since the Unix epoch.
     pub wall_ms: u64,
 }

@@ -4,35 +4,31 @@ use serde::{Deserialize, Serialize};
 
 use crate::view::HostId;
 
-/// An update of a transient attribute as attrd understands it.
+/// An update of a transient attribute, with the semantics of attrd.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttributeUpdate {
-    /// Whose attribute.
     pub host: HostId,
-    /// Its name.
     pub name: String,
-    /// What becomes of its value.
     pub value: ValueUpdate,
-    /// How long values of this attribute wait from now on, in milliseconds; nothing: as long as before, else not.
+    /// The attribute's new dampening. `None` keeps the current one, if any.
     pub dampen_ms: Option<u64>,
 }
 
-/// What an update does to a value.
+/// The effect of an update on the attribute's value.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ValueUpdate {
-    /// Set it; `value++` and `value+=2` add to a number.
+    /// Sets the value. `value++` and `value+=2` add to a number.
     Set(String),
-    /// Delete it.
     Delete,
-    /// Leave it, and let a waiting value count after the new time.
+    /// Keeps the value. A pending value takes effect after the new dampening.
     Keep,
 }
 
-/// A value of a transient attribute that waits for further changes.
+/// A pending value of a transient attribute: dampening delays it in case of further changes.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Damped {
-    /// The value; nothing: it is to be deleted.
+    /// The value, or `None` for a pending deletion.
     pub value: Option<String>,
-    /// How long it waits, in milliseconds.
+    /// The dampening delay.
     pub wait_ms: u64,
 }

@@ -1,4 +1,4 @@
-//! How the configuration changes: what is asked for, and what comes of it.
+//! Messages for configuration changes: a member's request, and the change that the coordinator makes from it.
 
 use std::collections::BTreeMap;
 
@@ -11,22 +11,17 @@ use crate::view::{HostId, MemberId};
 /// A change of the configured hosts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HostChange {
-    /// A host joins, or has another name from now on.
+    /// A host joins or is renamed.
     Join {
-        /// Which one.
         host: HostId,
-        /// Its name (`uname -n`).
+        /// The host's name (`uname -n`).
         uname: String,
     },
     /// A host is removed, with its status.
-    Remove {
-        /// Which one.
-        host: HostId,
-    },
+    Remove { host: HostId },
 }
 
 impl HostChange {
-    /// Applies it to the configured hosts.
     pub fn apply(&self, hosts: &mut BTreeMap<HostId, String>) {
         match self {
             HostChange::Join { host, uname } => {
@@ -39,64 +34,62 @@ impl HostChange {
     }
 }
 
-/// What a client asks for.
+/// A client's request for a configuration change.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct WantedChange {
-    /// What is to change, in this order.
+    /// Applied in this order.
     pub edits: Vec<Edit>,
-    /// An operator overrides that there is no quorum.
+    /// Whether an operator has forced the change without quorum.
     pub without_quorum: bool,
-    /// Who asks, for the record: `USER: PROGRAM`.
+    /// The requester, for the record: `USER: PROGRAM`.
     pub origin: String,
-    /// When, as `cib-last-written` tells it; nothing leaves that as it is.
+    /// The new value of `cib-last-written`. `None` leaves it unchanged.
     pub written: Option<String>,
-    /// The user, where access control lists may restrict that one.
+    /// The user, if ACLs may restrict that user.
     pub user: Option<Requester>,
 }
 
-/// A user of the system, as the kernel told the daemon that was asked.
+/// A system user, as the kernel identified it to the daemon that got the request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Requester {
-    /// The user's name.
     pub name: String,
     /// The names of all groups that the user is in.
     pub groups: Vec<String>,
 }
 
-/// A change of the configuration that a member asks the coordinator for.
+/// A change request that a member forwards to the coordinator.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct ChangeAsked {
-    /// Unique among the requests of the sender's run.
+    /// An ID that is unique within this run of the sender's daemon.
     pub request: u64,
-    /// Which of the view's coordinators is asked: how often another one took over before it. One that takes over is
-    /// asked anew, so that nothing is made twice.
+    /// Identifies the addressed coordinator by the number of takeovers in this view before it. A successor ignores requests to
+    /// its predecessor and gets them again, so no change is applied twice.
     pub succession: u32,
-    /// What is asked for.
     pub asking: WantedChange,
 }
 
-/// A change of the configuration, made by the coordinator against its state, for all that were asked for and fit in it.
+/// A configuration change that the coordinator made against its own state. It batches as many requests as fit.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Change {
-    /// What was asked for and comes with it: who asked, and the request's number, unique among those of that member.
+    /// The requests that this change fulfils, each as the requesting member and that member's request ID.
     #[serde(default)]
     pub answers: Vec<(MemberId, u64)>,
-    /// The term and coordinator under which it is made. Receivers refuse another one than theirs.
+    /// The term and coordinator that the change was made under. Receivers refuse a lineage that differs from theirs.
     pub lineage: Lineage,
-    /// The digest of the configuration that it starts from.
+    /// The digest of the configuration before the change.
     pub base_digest: String,
-    /// The patchset as XML (`format="2"`), or nothing: then it only opens the term.
+    /// The patchset as XML (`format="2"`). `None` for the empty change that opens a term.
     pub patchset: Option<String>,
-    /// The digest of the configuration that it leads to.
+    /// The digest of the configuration after the change.
     pub result_digest: String,
-    /// The change of the configured hosts that comes with it. One host joins or is removed at a time, so that the
-    /// majorities before and after have a host in common.
+    /// The accompanying change of the host list. One host joins or is removed at a time, so that the majorities before and after
+    /// overlap.
     #[serde(default)]
     pub hosts: Option<HostChange>,
-    /// An operator overrides that there is no quorum; then `lineage` is that of the state that it starts from.
+    /// Whether an operator has forced the change without quorum. `lineage` is then that of the base state.
     pub without_quorum: bool,
-    /// Who asked, and where, for the record.
+    /// The requester and its host, for the record.
     pub origin: String,
-    /// When it was made, in milliseconds since the Unix epoch.
+    /// Time of the change, in milliseconds since the Unix epoch.
     pub wall_ms: u64,
 }

@@ -1,4 +1,6 @@
-//! Fencing: what is to be done, and how it went.
+//! Fencing messages: the order to fence a host, and its result. A lost host may still run its resources, so they may start
+//! elsewhere only after proof that it is off. The order names the run of the target's daemon, so that a late result is not taken
+//! as proof about a host that has rejoined since.
 
 use std::collections::BTreeMap;
 
@@ -6,39 +8,37 @@ use serde::{Deserialize, Serialize};
 
 use crate::view::{HostId, Incarnation, MemberId};
 
-/// How far an answer of a fence agent can be trusted, the better the higher.
+/// The strength of the evidence that a host is off. A later variant is stronger.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProofLevel {
     /// Nothing is proven (`ssh`, `null`).
     None,
-    /// A person vouches for it.
+    /// An operator has confirmed it.
     Human,
-    /// The agent said so.
+    /// The fence agent reported success.
     AgentReported,
-    /// The host was off, and the device's status was read back.
+    /// The device's status was read back, and showed the host as off.
     OffVerified,
 }
 
-/// A fencing that is about to be done.
+/// An order to fence a host.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct FenceStart {
-    /// Unique: the ordering member's run and a number.
+    /// A unique ID, made of the ordering member's incarnation and a counter.
     pub id: String,
-    /// Whom.
     pub target: HostId,
-    /// The target's name.
     pub target_uname: String,
-    /// The run of the target's daemon that is meant, if one was known: a newer run is not what it proves off.
+    /// The run of the target's daemon that this fencing applies to, if one was known. It does not prove a newer run off.
     pub target_incarnation: Option<Incarnation>,
-    /// The boot of the target that was seen last; empty where none was, and from members that do not tell it.
+    /// The target's last known boot ID. Empty if none was seen, or if the sender's release does not report it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub target_boot: String,
     /// `reboot`, `off` or `on`.
     pub action: String,
     /// The recorded cause.
     pub cause: String,
-    /// Which member does it.
+    /// The member that executes the fencing.
     pub by: MemberId,
     /// Topology levels: they are tried in order until one succeeds, and all devices of a level must succeed. Without a
     /// topology each device is a level of its own.
@@ -47,16 +47,16 @@ pub struct FenceStart {
     /// `pcmk_delay_base` and the random part of `pcmk_delay_max`. Only before `off` and `reboot`.
     #[serde(default)]
     pub delay_ms: u64,
-    /// Of the whole attempt, the delay not counted, in milliseconds.
+    /// The timeout of the whole attempt, not counting the delay.
     pub timeout_ms: u64,
-    /// Who asked: `operator NAME`, or nothing where the cluster did by itself.
+    /// The operator who requested the fencing, or `None` if the cluster decided on it.
     #[serde(default)]
     pub origin: Option<String>,
-    /// When it was ordered, in milliseconds since the Unix epoch.
+    /// Time of the order, in milliseconds since the Unix epoch.
     pub wall_ms: u64,
-    /// The action in the transition that this carries out.
+    /// The key of the transition's action that this fencing carries out.
     pub transition_key: Option<String>,
-    /// The kind of the cause, where a decision depends on it.
+    /// The kind of cause, if a decision depends on it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<FenceReason>,
     /// Whether the coordinator knew that it had no quorum.
@@ -68,15 +68,16 @@ pub struct FenceStart {
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FenceReason {
-    /// A majority has lost it.
+    /// A majority has lost the host.
     Lost,
-    /// A part without a majority has lost it. The network may be down for both, and the host may be fencing this part, too.
+    /// A partition without a majority has lost the host. The network may be down for both, and the host may be fencing this
+    /// partition too.
     Split,
-    /// The stop of this resource failed there.
+    /// The stop of this resource failed on the host.
     FailedStop(String),
 }
 
-/// The time that Corosync gets to form its ring again after an outage of the network, in milliseconds.
+/// The time that Corosync gets to form its ring again after a network outage.
 pub const RING_RETURNS_MS: u64 = 10_000;
 
 /// A configured fence device.
@@ -86,19 +87,19 @@ pub struct FenceDevice {
     pub id: String,
     /// The agent (`fence_hafen_lab`).
     pub agent: String,
-    /// Its parameters, without `pcmk_*`.
+    /// The device's parameters, without `pcmk_*`.
     pub parameters: BTreeMap<String, String>,
     /// The name of the target at the device (`pcmk_host_map`, else the host's name).
     pub port: String,
-    /// What is special about an action (`off`, `status`, …) at this device; one that is not named has its own name, the
-    /// fencing's time, and two tries.
+    /// Settings for single actions (`off`, `status`, …). An action without an entry uses its own name, the fencing's timeout, and
+    /// one attempt.
     #[serde(default)]
     pub actions: BTreeMap<String, FenceAction>,
-    /// How long this device waits at least before `off` or `reboot`, counted from the end of `FenceStart::delay_ms`, in
-    /// milliseconds (a later level may have to wait longer than the first).
+    /// This device's minimum delay before `off` or `reboot`, counted from the end of `FenceStart::delay_ms`. A later level may
+    /// have to wait longer than the first.
     #[serde(default)]
     pub delay_ms: u64,
-    /// How many actions this device does at the same time (`pcmk_action_limit`); below 1: as many as are asked for.
+    /// Limit of concurrent actions on this device (`pcmk_action_limit`). Below 1 there is no limit.
     #[serde(default = "one")]
     pub action_limit: i64,
 }
@@ -107,51 +108,47 @@ fn one() -> i64 {
     1
 }
 
-/// How a device does one action (`pcmk_off_action`, `pcmk_off_timeout`, `pcmk_off_retries`).
+/// A device's settings for one action (`pcmk_off_action`, `pcmk_off_timeout`, `pcmk_off_retries`).
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct FenceAction {
-    /// What the agent is told to do.
+    /// The action name that is passed to the agent.
     pub name: String,
-    /// How long it may take, in milliseconds; nothing: `stonith-timeout`.
+    /// `None` means the fencing's `timeout_ms`.
     pub timeout_ms: Option<u64>,
-    /// How often it is tried in all, at least once.
+    /// The total number of attempts, at least 1.
     pub retries: u32,
 }
 
-/// How a fencing ended.
+/// The result of a fencing.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct FenceResult {
-    /// The fencing's id.
+    /// The id of the [`FenceStart`].
     pub id: String,
-    /// The proof, or what went wrong.
+    /// The level of proof, or the error.
     pub outcome: Result<ProofLevel, String>,
     /// The device that answered.
     pub device: Option<String>,
     /// Every device that was tried, in order, with its answer.
     #[serde(default)]
     pub tried: Vec<FenceTry>,
-    /// How long it took, in milliseconds.
     pub took_ms: u64,
-    /// When it ended, in milliseconds since the Unix epoch.
+    /// End time, in milliseconds since the Unix epoch.
     pub wall_ms: u64,
 }
 
 /// A device that was tried in a fencing, and its answer.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct FenceTry {
-    /// The device.
     pub device: String,
     /// The topology level, from 1.
     pub level: u32,
-    /// What it was told to do (`off`, `status`, …).
+    /// The action (`off`, `status`, …).
     pub action: String,
-    /// Whether it did.
     pub succeeded: bool,
-    /// What it answered, at most `FENCE_ANSWER_BYTES_MAXIMUM` bytes of it.
+    /// The device's answer, cut to `FENCE_ANSWER_BYTES_MAXIMUM` bytes.
     pub answer: String,
-    /// How long it took, in milliseconds.
     pub took_ms: u64,
 }
 
-/// No more of a device's answer is kept on record (bytes).
+/// Limit of bytes that are recorded of a device's answer.
 pub const FENCE_ANSWER_BYTES_MAXIMUM: usize = 400;

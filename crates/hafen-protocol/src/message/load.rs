@@ -1,4 +1,4 @@
-//! How busy hosts are, as their members tell it.
+//! The load and resource usage that each member reports for its host.
 
 use std::collections::BTreeMap;
 
@@ -7,60 +7,59 @@ use serde::{Deserialize, Serialize};
 /// How busy a host is.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostLoad {
-    /// By its load and the property `load-threshold`.
+    /// Derived from the load average and the property `load-threshold`.
     pub level: LoadLevel,
-    /// How many cores it has.
+    /// The number of CPU cores.
     pub cores: u32,
-    /// What it was measured to use, where that is told, too.
+    /// Measured usage, if this report includes it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub usage: Option<Box<HostUsage>>,
 }
 
-/// What a host uses, and its virtual machines.
+/// The resource usage of a host and its VMs.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct HostUsage {
-    /// How long it has been on, in seconds.
+    /// Uptime.
     pub up_seconds: u64,
-    /// How much of all its cores was used since the last look, in percent.
+    /// CPU usage since the last sample, in percent of all cores.
     pub cpu_percent: u32,
-    /// Its memory, in MiB.
+    /// Total memory.
     pub memory_mib: u64,
-    /// What of it is free for programs, in MiB.
+    /// Memory that is available to programs.
     pub available_mib: u64,
-    /// Its virtual machines, by the names that their processes go by.
+    /// The host's VMs, by the name that QEMU got with `-name`.
     pub machines: BTreeMap<String, MachineUsage>,
 }
 
-/// What the process of a virtual machine uses.
+/// The resource usage of a VM's process.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct MachineUsage {
-    /// How long it has run on this host, in seconds.
+    /// Time that the VM has run on this host.
     pub up_seconds: u64,
-    /// How much of one core was used since the last look, in percent: with four cores up to 400.
+    /// CPU usage since the last sample, in percent of one core: up to 400 with four cores.
     pub cpu_percent: u32,
-    /// Its memory that is in use, in MiB.
+    /// Memory in use.
     pub memory_mib: u64,
 }
 
-/// Levels of load; the higher, the less a host is given to do at once.
+/// A host's load level. A higher level allows fewer concurrent actions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum LoadLevel {
-    /// Not busy.
+    /// The full action limit applies.
     #[default]
     None,
-    /// A little: half as much.
+    /// Half of the limit.
     Low,
-    /// A quarter.
+    /// A quarter of the limit.
     Medium,
-    /// One thing at a time.
+    /// One action at a time.
     High,
 }
 
 impl LoadLevel {
-    /// Its name.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {

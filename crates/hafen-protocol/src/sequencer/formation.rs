@@ -1,4 +1,4 @@
-//! Rings that break, mend and form.
+//! How the sequencer's rings break, recover and form.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use super::{Event, Output, Sequencer, ordered};
 use crate::view::{HostId, Incarnation, MemberId, RingId};
 
 impl Sequencer {
-    /// Hosts or links changed: breaks and mends rings, and plans new ones.
+    /// Breaks, restores and schedules rings after a change of hosts or links.
     pub(super) fn topology_changed(&mut self, now: u64) {
         let sides = self.sides();
         let ids: Vec<RingId> = self.rings.keys().copied().collect();
@@ -27,8 +27,8 @@ impl Sequencer {
         }
     }
 
-    /// Sets of hosts that can all reach each other. Where links are cut unevenly a host goes with the first set, by
-    /// the lowest host, that it reaches as a whole.
+    /// Returns the sides: sets of hosts that can all reach each other. With partial connectivity, a host joins the first side (by
+    /// lowest host) whose hosts it can all reach.
     fn sides(&self) -> Vec<BTreeSet<HostId>> {
         let mut sides: Vec<BTreeSet<HostId>> = Vec::new();
         for (&id, _) in self.hosts.iter().filter(|(_, host)| host.up) {
@@ -44,7 +44,7 @@ impl Sequencer {
         sides
     }
 
-    /// The hosts of a set that are in that ring now.
+    /// Returns the hosts of `among` that are currently in this ring.
     fn present(&self, id: RingId, among: &BTreeSet<HostId>) -> BTreeSet<HostId> {
         let in_ring = |host: &&HostId| self.hosts.get(host).is_some_and(|host| host.ring == Some(id));
         among.iter().filter(in_ring).copied().collect()
@@ -55,8 +55,8 @@ impl Sequencer {
         self.present(id, &ring.hosts) == ring.hosts && sides.iter().any(|side| ring.hosts.is_subset(side))
     }
 
-    /// The ring orders nothing more. One host may still order for its side; what had reached the other sides by now
-    /// is drawn for each.
+    /// Stops a ring from ordering messages. One host may still order for its own side. For each other side, a random draw decides
+    /// how much of the order has reached it.
     fn break_ring(&mut self, id: RingId, sides: &[BTreeSet<HostId>]) {
         let Some(ring) = self.rings.get(&id) else { return };
         let present: Vec<HostId> = self.present(id, &ring.hosts).into_iter().collect();
@@ -78,8 +78,8 @@ impl Sequencer {
         }
     }
 
-    /// Draws how much of a broken ring's order has reached this side: at least what one of it has delivered, and the
-    /// ring's first view.
+    /// Draws how much of a broken ring's order has reached a side. That is at least the ring's first view, and all that a process
+    /// on this side has delivered.
     fn limit_reach(&mut self, id: RingId, side: &BTreeSet<HostId>, end: u64) {
         let delivered = self
             .processes
@@ -100,7 +100,7 @@ impl Sequencer {
         }
     }
 
-    /// The loss was mended before anybody had noticed it: the ring goes on.
+    /// Resumes a broken ring whose fault was repaired before it was detected.
     fn mend_ring(&mut self, now: u64, id: RingId) {
         let Some(ring) = self.rings.get_mut(&id) else { return };
         ring.broken = false;
@@ -113,7 +113,7 @@ impl Sequencer {
         }
     }
 
-    /// Goes on with what a host's process had to wait for.
+    /// Reschedules the work that a host's process had to wait with.
     fn resume(&mut self, now: u64, host: HostId) {
         self.schedule(now, Event::Reconcile(host));
         if let Some(incarnation) = self.alive(host) {
@@ -123,7 +123,7 @@ impl Sequencer {
         }
     }
 
-    /// Plans a ring for each side that is not one already. A side that was planned for keeps its time.
+    /// Schedules a ring for each side that is not one already. A side that is already scheduled keeps its time.
     fn plan_rings(&mut self, now: u64, sides: Vec<BTreeSet<HostId>>) {
         let before = std::mem::take(&mut self.forming);
         for side in sides {
@@ -147,8 +147,8 @@ impl Sequencer {
         }
     }
 
-    /// A planned ring forms. Hosts of one old ring from which others of this side were gone in the meantime first
-    /// form a ring of their own, so that they see a view without those others.
+    /// Forms a scheduled ring. If some hosts of this side had left an old ring in the meantime, those that stayed first form a
+    /// ring of their own, so that they see a view without the others.
     pub(super) fn form(&mut self, now: u64, side: &BTreeSet<HostId>) {
         let absent = |id: &RingId, group: &BTreeSet<HostId>| {
             let Some(ring) = self.rings.get(id) else { return false };
@@ -166,7 +166,7 @@ impl Sequencer {
         self.topology_changed(now);
     }
 
-    /// The ring of a host ends, and another one begins with the same hosts. A broken ring has a better reason to end.
+    /// Replaces a host's ring by a new one with the same hosts. A broken ring is left alone, since it ends anyway.
     pub(super) fn reform(&mut self, now: u64, host: HostId) {
         let Some(id) = self.hosts.get(&host).and_then(|host| host.ring) else { return };
         let Some(hosts) = self.rings.get(&id).filter(|ring| !ring.broken).map(|ring| ring.hosts.clone())
@@ -177,7 +177,7 @@ impl Sequencer {
         self.topology_changed(now);
     }
 
-    /// The hosts of a side by the ring that they are in.
+    /// Groups the hosts of a side by their current ring.
     fn groups(&self, side: &BTreeSet<HostId>) -> BTreeMap<RingId, BTreeSet<HostId>> {
         let mut groups: BTreeMap<RingId, BTreeSet<HostId>> = BTreeMap::new();
         for id in side {
@@ -221,10 +221,10 @@ impl Sequencer {
         }
     }
 
-    /// Ends an old ring's order for the hosts that pass on together: all of them deliver up to the same position,
-    /// then the same further messages of their own (which the others may never see), or some of these are lost. What
-    /// had no place yet goes into the new ring's order or is lost; what had one never gets another, because the other
-    /// side may have delivered it. Answers which processes pass on.
+    /// Ends an old ring's order for the hosts that move on together, and returns the processes that move on. All of them deliver
+    /// up to the same position, then the same further messages of their own. The other side may never see these, and some may be
+    /// lost. A message without a position is ordered in the new ring or lost. A message with a position is never ordered again,
+    /// because the other side may have delivered it.
     fn conclude(&mut self, now: u64, old: RingId, group: &BTreeSet<HostId>) -> BTreeMap<HostId, Incarnation> {
         let Some(ring) = self.rings.get(&old) else { return BTreeMap::new() };
         let reach = |host: &HostId| self.hosts.get(host).and_then(|host| host.reach).unwrap_or(ring.end);
@@ -265,7 +265,7 @@ impl Sequencer {
         members
     }
 
-    /// Removes from a process's inbox what lies beyond a position of a ring's order; answers its own messages there.
+    /// Removes the entries after position `cut` of a ring from a process's inbox, and returns its own messages among them.
     fn take_beyond(&mut self, member: MemberId, ring: RingId, cut: u64) -> Vec<(u64, Arc<Vec<u8>>)> {
         let mut own = Vec::new();
         let Some(process) = self.processes.get_mut(&member) else { return own };
@@ -282,8 +282,8 @@ impl Sequencer {
         own
     }
 
-    /// Votequorum's arithmetic: a majority of the configured hosts, `two_node`, `wait_for_all`. Votes of hosts that a
-    /// human has proven off are not expected.
+    /// Computes quorum like votequorum: a majority of the configured hosts, `two_node`, `wait_for_all`. Votes are not expected
+    /// from hosts that an operator has confirmed as off.
     fn has_quorum(&self, hosts: &BTreeSet<HostId>) -> bool {
         let here = || hosts.iter().filter_map(|host| self.hosts.get(host));
         let without: BTreeSet<HostId> =
@@ -295,7 +295,7 @@ impl Sequencer {
         votes >= enough && (!self.settings.wait_for_all || votes == expected || released)
     }
 
-    /// A human has proven hosts off: the sender's ring waits for them no more, and counts its quorum anew.
+    /// Stops expecting the votes of hosts that an operator has confirmed as off, and recomputes the quorum of the sender's ring.
     pub(super) fn proceed_without(&mut self, now: u64, from: MemberId, absent: &BTreeSet<HostId>) {
         let Some(id) = self.open_ring_of(from) else { return };
         let Some(hosts) = self.rings.get(&id).map(|ring| ring.hosts.clone()) else { return };
@@ -304,7 +304,7 @@ impl Sequencer {
                 host.without.extend(absent.difference(&hosts));
             }
         }
-        // Whoever must wait for all waits for those who are left.
+        // With `wait_for_all`, the ring waits only for the remaining hosts.
         let quorate = self.has_quorum(&hosts);
         let Some(ring) = self.rings.get_mut(&id) else { return };
         if !quorate || ring.quorate {

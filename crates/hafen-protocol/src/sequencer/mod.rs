@@ -1,14 +1,14 @@
-//! The seeded sequencer: a whole cluster's engine of the bus as one machine, which produces the contract's worst.
+//! The seeded sequencer: the bus of a whole cluster as one state machine, which can behave as badly as the guarantees allow.
 //!
-//! It is the model of Corosync that the lab's hub and the simulation share. Hosts that can all reach each other form
-//! a *ring*; a ring orders messages and the coming and going of processes; each process delivers that order at its
-//! own pace. When a link or a host is lost the ring is *broken*: it orders nothing more, except that one host may
-//! still order its own messages for its own side. After the detection delay each side forms a new ring. Those that
-//! pass into it together first deliver the same rest of the old order; how long that rest is differs from side to
-//! side (`formation`). What had no place in the order yet gets one in the new ring, or is lost.
+//! It is the model of Corosync that the lab's hub and the simulation share. Hosts that can all reach each other form a *ring*. A
+//! ring orders messages and the joins and leaves of processes, and each process delivers that order at its own pace. When a link
+//! or a host is lost the ring is *broken*: it stops ordering, except that one host may still order its own messages for its own
+//! side. After the detection delay each side forms a new ring. Hosts that enter it together first deliver the same remainder of
+//! the old order, whose length differs between sides (`formation`). A message that had no position yet gets one in the new ring,
+//! or is lost.
 //!
-//! What it guarantees beyond the total order: a sender's messages keep their order; a host or process that went away
-//! and came back was missing from a view in between; a stream's message arrives in the view in which it was sent.
+//! There are three guarantees beyond the total order. A sender's messages keep their order. A host or process that left and
+//! returned is missing from a view in between. A stream message arrives in the view in which it was sent.
 
 mod formation;
 mod process;
@@ -25,30 +25,25 @@ use ring::Ring;
 pub(crate) use settings::Dice;
 pub use settings::{PerMille, Settings, Span};
 
-/// Messages of one process that wait for their place in the order hold at most this many bytes (64 MiB).
+/// Size limit for one process's messages that wait to be ordered (64 MiB).
 pub const PENDING_BYTES_MAXIMUM: usize = 64 << 20;
 
-/// Stream messages that wait for one receiver hold at most this many bytes (192 MiB).
+/// Size limit for the stream messages that wait for one receiver (192 MiB).
 pub const STREAM_BYTES_MAXIMUM: usize = 192 << 20;
 
-/// What happens to the cluster.
+/// An event in the modelled cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input {
     /// A host has booted and takes part in rings.
     HostUp(HostId),
     /// A host is gone, with its process: crashed, off, or its part of the bus ended.
     HostDown(HostId),
-    /// A daemon asks to join the group. A former one of the same host that is still there is taken for dead.
+    /// A daemon asks to join the group. An earlier daemon of the same host counts as dead.
     ProcessJoin(MemberId),
-    /// A daemon is gone without a word.
+    /// A daemon has ended without leaving the group.
     ProcessGone(MemberId),
     /// A daemon sends.
-    Transmit {
-        /// Which one.
-        from: MemberId,
-        /// What.
-        transmission: Transmission,
-    },
+    Transmit { from: MemberId, transmission: Transmission },
     /// The link between two hosts is cut.
     Cut(HostId, HostId),
     /// The link between two hosts is healed.
@@ -61,38 +56,21 @@ pub enum Input {
     Partition(Vec<BTreeSet<HostId>>),
     /// All links are healed.
     HealAll,
-    /// The ring of a host forms anew of the same hosts: somebody is heard that does not get in.
+    /// A host's ring forms again with the same hosts, as when it hears a host that fails to join.
     Reform(HostId),
 }
 
-/// What the sequencer wants done.
+/// An output of the sequencer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Output {
     /// A delivery to a process.
-    Deliver {
-        /// To whom.
-        to: MemberId,
-        /// What.
-        delivery: Delivery,
-    },
+    Deliver { to: MemberId, delivery: Delivery },
     /// A process has left as it asked to; nothing more is delivered to it.
     Left(MemberId),
-    /// A process is thrown out of the group; nothing more is delivered to it.
-    Expelled {
-        /// Which one.
-        member: MemberId,
-        /// Why.
-        reason: String,
-    },
-    /// A ring has formed: for logs.
-    Ring {
-        /// Its name.
-        ring: RingId,
-        /// Its hosts.
-        hosts: BTreeSet<HostId>,
-        /// Whether it has quorum.
-        quorate: bool,
-    },
+    /// A process is expelled from the group; nothing more is delivered to it.
+    Expelled { member: MemberId, reason: String },
+    /// A ring has formed or gained quorum. This is meant for logs.
+    Ring { ring: RingId, hosts: BTreeSet<HostId>, quorate: bool },
 }
 
 /// A host, up or not.
@@ -105,30 +83,31 @@ struct Host {
     process: Option<Incarnation>,
     /// In a broken ring: the last position of the order that has reached this side.
     reach: Option<u64>,
-    /// Has been in a ring with quorum since it booted (`wait_for_all`), or was told to wait no more.
+    /// Whether the host has been in a ring with quorum since it booted, also through `proceed_without`. `wait_for_all` then does
+    /// not apply.
     released: bool,
-    /// Hosts whose votes are not expected any more, because a human has proven them off; until they are seen again.
+    /// Hosts that an operator has confirmed as off. Their votes are not expected until they are seen again.
     without: BTreeSet<HostId>,
 }
 
-/// What is due at some time.
+/// A scheduled event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Event {
-    /// Give this process's waiting messages their places.
+    /// Order this process's pending messages.
     Order(MemberId),
     /// Deliver from this process's inbox.
     Deliver(MemberId),
-    /// Deliver what streams hold for this process.
+    /// Deliver this process's stream messages.
     Stream(MemberId),
-    /// Tell this process about quorum.
+    /// Deliver this process's quorum notifications.
     Quorum(MemberId),
-    /// Let the ring know which process this host has.
+    /// Update the ring's group with this host's current process.
     Reconcile(HostId),
     /// Form a ring of exactly these hosts, if that is still wanted.
     Form(BTreeSet<HostId>),
 }
 
-/// The engine of a whole cluster.
+/// The bus of a whole cluster.
 #[derive(Debug)]
 pub struct Sequencer {
     settings: Settings,
@@ -146,7 +125,7 @@ pub struct Sequencer {
 }
 
 impl Sequencer {
-    /// All hosts off, all links whole. The same seed, settings and inputs give the same outputs.
+    /// Creates a cluster with all hosts off and no link cut. The same seed, settings and inputs give the same outputs.
     pub fn new(settings: Settings, seed: u64) -> Sequencer {
         let host =
             || Host { ring_sequence: settings.first_ring_sequence.saturating_sub(1), ..Host::default() };
@@ -170,7 +149,7 @@ impl Sequencer {
         &mut self.settings
     }
 
-    /// The rings that have hosts, in the order of their names: hosts that are still in it, and whether it has quorum.
+    /// Returns the rings, sorted by ID. Each has the hosts that are still in it, and whether it has quorum.
     pub fn rings(&self) -> Vec<(RingId, BTreeSet<HostId>, bool)> {
         let present = |ring: RingId| {
             self.hosts.iter().filter(|(_, host)| host.ring == Some(ring)).map(|(&id, _)| id).collect()
@@ -183,7 +162,6 @@ impl Sequencer {
         &self.cuts
     }
 
-    /// Whether a host is up.
     pub fn is_up(&self, host: HostId) -> bool {
         self.hosts.get(&host).is_some_and(|host| host.up)
     }
@@ -193,7 +171,7 @@ impl Sequencer {
         self.agenda.insert((at, self.agenda_counter), event);
     }
 
-    /// Carries out everything that is due, in the order of its times.
+    /// Runs all events that are due, in time order.
     fn run(&mut self, now: u64) {
         while let Some(entry) = self.agenda.first_entry() {
             let (due, _) = *entry.key();

@@ -1,4 +1,4 @@
-//! A process's end of the bus: what it sends, and what is delivered to it at its own pace.
+//! A process's end of the modelled bus: its outgoing messages, and the deliveries that it gets at its own pace.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -8,14 +8,14 @@ use crate::view::{
     Delivery, HostId, Incarnation, MESSAGE_BYTES_MAXIMUM, MemberId, RingId, Transmission, View, ViewId,
 };
 
-/// What waits for its place in the order.
+/// A transmission that waits to be ordered.
 #[derive(Debug, Clone)]
 pub(super) enum Pending {
     Message(Arc<Vec<u8>>),
     Leave,
 }
 
-/// A place in a ring's order.
+/// An entry at a position in a ring's order.
 #[derive(Debug, Clone)]
 pub(super) struct Entry {
     pub(super) ring: RingId,
@@ -40,37 +40,37 @@ struct StreamEntry {
 /// A daemon that is connected to the bus.
 #[derive(Debug, Default)]
 pub(super) struct Process {
-    /// When each was sent plus its delay, and what.
+    /// Transmissions that wait to be ordered, each with its due time.
     pub(super) pending: VecDeque<(u64, Pending)>,
     pending_bytes: usize,
     pub(super) inbox: VecDeque<Entry>,
-    /// Where its joining has its place; nothing before that.
+    /// The ring and position at which the process joined, or `None` until its join is ordered.
     pub(super) joined: Option<(RingId, u64)>,
-    /// The view that it was told last.
+    /// The last view that the process delivered.
     view: Option<ViewId>,
-    /// The last place that it delivered.
+    /// The ring and position of the last entry that the process delivered.
     delivered: Option<(RingId, u64)>,
     streams: BTreeMap<MemberId, VecDeque<StreamEntry>>,
     quorum: VecDeque<(u64, RingId, bool)>,
 }
 
 impl Process {
-    /// The last position of that ring's order that it delivered; 0 for none.
+    /// The last position in this ring's order that the process delivered, or 0.
     pub(super) fn delivered_in(&self, ring: RingId) -> u64 {
         self.delivered.filter(|(of, _)| *of == ring).map_or(0, |(_, position)| position)
     }
 
-    /// Whether it was in the group at a position of that ring's order, or came into the ring with its first view.
+    /// Whether the process had joined by this position in the ring's order, or came into the ring with its first view.
     pub(super) fn had_joined(&self, ring: RingId, position: u64) -> bool {
         self.joined.is_some_and(|(of, at)| of != ring || at <= position)
     }
 
-    /// When the last entry of the inbox is due.
+    /// The due time of the last entry in the inbox.
     pub(super) fn last_due(&self) -> u64 {
         self.inbox.back().map_or(0, |entry| entry.due)
     }
 
-    /// Forgets the messages that wait for their place; a wish to leave stays.
+    /// Drops the messages that wait to be ordered. A request to leave stays.
     pub(super) fn drop_pending(&mut self) {
         self.pending.retain(|(_, pending)| matches!(pending, Pending::Leave));
         self.pending_bytes = 0;
@@ -84,7 +84,7 @@ impl Process {
         self.streams.values().flatten().map(|entry| entry.bytes.len()).sum()
     }
 
-    /// The next message of a stream that may be delivered now. Passes over those whose view is over.
+    /// Returns the next stream message that can be delivered. Drops those whose view has ended.
     fn next_stream(&mut self, now: u64, reachable: impl Fn(HostId) -> bool) -> Option<(MemberId, Vec<u8>)> {
         let mut found = None;
         let awaited: Vec<ViewId> = self
@@ -134,7 +134,7 @@ impl Sequencer {
         self.schedule(now + delay, Event::Reconcile(member.host));
     }
 
-    /// A process died: some of what it sent still gets its place, and then the ring learns that it is gone.
+    /// Handles the death of a process: some of its pending messages are still ordered, and then the ring learns that it is gone.
     pub(super) fn process_gone(&mut self, now: u64, member: MemberId) {
         let Some(process) = self.processes.get_mut(&member) else { return };
         let sent: Vec<Pending> = process.pending.drain(..).map(|(_, pending)| pending).collect();
@@ -152,7 +152,7 @@ impl Sequencer {
         self.schedule(now + delay, Event::Reconcile(member.host));
     }
 
-    /// Forgets a process, and a part of what its streams still hold.
+    /// Removes a process, and drops a random number of its last undelivered stream messages.
     pub(super) fn remove_process(&mut self, member: MemberId) {
         self.processes.remove(&member);
         for process in self.processes.values_mut() {
@@ -206,7 +206,7 @@ impl Sequencer {
         self.schedule(due, Event::Stream(to));
     }
 
-    /// Gives a process's messages their places, as far as they are due and its ring orders.
+    /// Orders a process's pending messages, as long as they are due and its ring is ordering.
     pub(super) fn order(&mut self, now: u64, member: MemberId) {
         while self.first_pending_is_due(now, member) {
             let Some(ring) = self.ring_that_orders(member) else { return };
@@ -233,7 +233,7 @@ impl Sequencer {
         first.is_some_and(|(due, _)| *due <= now)
     }
 
-    /// Puts an entry at the end of a process's inbox, with a seeded delay.
+    /// Appends an entry to a process's inbox with a seeded delay, and returns its due time.
     pub(super) fn push(&mut self, now: u64, to: MemberId, ring: RingId, position: u64, body: Body) -> u64 {
         let Some(process) = self.processes.get_mut(&to) else { return now };
         let mut delay = self.dice.span(self.settings.delivery_delay);
@@ -246,7 +246,7 @@ impl Sequencer {
         due
     }
 
-    /// Delivers from a process's inbox, as far as it is due and has reached this side of a broken ring.
+    /// Delivers the inbox entries that are due. In a broken ring, they must also have reached this side.
     pub(super) fn deliver(&mut self, now: u64, to: MemberId) {
         let Some(host) = self.hosts.get(&to.host) else { return };
         let (ring, reach) = (host.ring, host.reach.unwrap_or(u64::MAX));
@@ -282,7 +282,7 @@ impl Sequencer {
         }
     }
 
-    /// Will tell a process about its ring's quorum: at once, or after `view_due`.
+    /// Schedules a process's quorum notification, either at once or after `view_due`.
     pub(super) fn tell_quorum(&mut self, now: u64, to: MemberId, ring: RingId, quorate: bool, view_due: u64) {
         let first = self.dice.chance(self.settings.quorum_first);
         let start = if first { now } else { view_due + self.dice.span(self.settings.quorum_delay) };
@@ -318,8 +318,8 @@ impl Sequencer {
         self.hosts.get(&host).and_then(|host| host.process)
     }
 
-    /// Whether this connection of the process has its place in the group: it may be gone and back under its old
-    /// name before its leaving got a place.
+    /// Whether the join of the process's current connection has been ordered. A process may leave and reconnect under the same ID
+    /// before its leave is ordered.
     pub(super) fn is_joined(&self, member: MemberId) -> bool {
         self.processes.get(&member).is_some_and(|process| process.joined.is_some())
     }

@@ -1,4 +1,4 @@
-//! A ring of hosts: the order of its messages and of the coming and going of its processes.
+//! A ring of hosts, which orders messages and the joins and leaves of processes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,20 +7,19 @@ use super::process::Body;
 use super::{Event, Sequencer};
 use crate::view::{HostId, Incarnation, MemberId, RingId, View};
 
-/// A ring.
 #[derive(Debug)]
 pub(super) struct Ring {
-    /// The hosts that formed it.
+    /// The hosts that formed the ring.
     pub(super) hosts: BTreeSet<HostId>,
     /// The processes in the group, as of the end of the order.
     pub(super) members: BTreeMap<HostId, Incarnation>,
-    /// The last position given; the first view has position 1.
+    /// The last assigned position. The first view has position 1.
     pub(super) end: u64,
-    /// Views of this ring with their positions, the older ones forgotten that all have delivered.
+    /// This ring's views with their positions. Older ones that all processes have delivered are dropped.
     pub(super) views: Vec<(u64, Arc<View>)>,
-    /// A host or link of it was lost: it orders nothing more.
+    /// Whether a host or link was lost, so that the ring has stopped ordering.
     pub(super) broken: bool,
-    /// While it is broken: the host that may still order its own messages for its side.
+    /// In a broken ring: the host that may still order its own messages for its side.
     pub(super) holder: Option<HostId>,
     pub(super) quorate: bool,
 }
@@ -38,7 +37,7 @@ impl Ring {
         }
     }
 
-    /// Who was in the group at a position of the order.
+    /// Returns the group's members at a position in the order.
     pub(super) fn members_at(&self, position: u64) -> BTreeMap<HostId, Incarnation> {
         let view = self.views.iter().rev().find(|(at, _)| *at <= position);
         view.map(|(_, view)| view.members.clone()).unwrap_or_default()
@@ -46,7 +45,7 @@ impl Ring {
 }
 
 impl Sequencer {
-    /// The member's ring, if it is whole and the member is in its group.
+    /// Returns the member's ring, if it is not broken and the member is in its group.
     pub(super) fn open_ring_of(&self, member: MemberId) -> Option<RingId> {
         let id = self.hosts.get(&member.host)?.ring?;
         let ring = self.rings.get(&id)?;
@@ -54,8 +53,8 @@ impl Sequencer {
         (inside && !ring.broken).then_some(id)
     }
 
-    /// The ring that gives the member's next message a place: its ring if that is whole; if it is broken, then by
-    /// chance, while its host is the one that may order for its side.
+    /// Returns the ring that orders the member's next message. A broken ring does so only by chance, and only while the member's
+    /// host is its `holder`.
     pub(super) fn ring_that_orders(&mut self, member: MemberId) -> Option<RingId> {
         if let Some(open) = self.open_ring_of(member) {
             return Some(open);
@@ -74,7 +73,7 @@ impl Sequencer {
         Some(id)
     }
 
-    /// Gives an entry the next place of a ring's order, for all processes that are in its group.
+    /// Appends an entry to a ring's order, for all processes in its group. Returns the due time for each of them.
     pub(super) fn append(&mut self, now: u64, id: RingId, body: Body) -> BTreeMap<MemberId, u64> {
         let Some(ring) = self.rings.get_mut(&id) else { return BTreeMap::new() };
         ring.end += 1;
@@ -92,7 +91,7 @@ impl Sequencer {
         dues
     }
 
-    /// Gives the ring's present group a place in the order as its next view.
+    /// Appends the ring's current group to the order as its next view.
     pub(super) fn append_view(&mut self, now: u64, id: RingId) -> BTreeMap<MemberId, u64> {
         let Some(ring) = self.rings.get_mut(&id) else { return BTreeMap::new() };
         let sequence = ring.views.last().map_or(0, |(_, view)| view.sequence + 1);
@@ -118,8 +117,8 @@ impl Sequencer {
         ring.views.drain(..known.saturating_sub(1));
     }
 
-    /// Lets a whole ring know which process its host has: first the old one's leaving, then the new one's joining,
-    /// each with its own view.
+    /// Updates an unbroken ring's group with a host's current process. The old process leaves first, then the new one joins, each
+    /// with its own view.
     pub(super) fn reconcile(&mut self, now: u64, host: HostId) {
         let Some(id) = self.hosts.get(&host).and_then(|host| host.ring) else { return };
         let alive = self.alive(host);

@@ -1,4 +1,4 @@
-//! What the sequencer may do to its cluster: every fault is a named, bounded option, drawn from one seed.
+//! The sequencer's delays and faults. Each is a named, bounded option, and all are drawn from one seed.
 
 use std::collections::BTreeSet;
 
@@ -10,19 +10,15 @@ use crate::view::HostId;
 /// A range of durations in milliseconds, both ends included.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Span {
-    /// The shortest.
     pub minimum_ms: u64,
-    /// The longest.
     pub maximum_ms: u64,
 }
 
 impl Span {
-    /// Always the same duration.
     pub const fn exactly(milliseconds: u64) -> Span {
         Span { minimum_ms: milliseconds, maximum_ms: milliseconds }
     }
 
-    /// Between two durations.
     pub const fn between(minimum_ms: u64, maximum_ms: u64) -> Span {
         Span { minimum_ms, maximum_ms }
     }
@@ -32,48 +28,48 @@ impl Span {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PerMille(pub u32);
 
-/// How the sequencer behaves.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
     /// The configured hosts: quorum is a majority of them.
     pub configured: BTreeSet<HostId>,
-    /// Of two configured hosts one is enough (Corosync's `two_node`).
+    /// Whether one of two configured hosts is enough for quorum (Corosync's `two_node`).
     pub two_node: bool,
-    /// No quorum after a boot until all configured hosts were seen at once, or a host that has (`wait_for_all`).
+    /// Whether a booted host has no quorum until it has seen all configured hosts at once, or a host that has (`wait_for_all`).
     pub wait_for_all: bool,
-    /// The sequence of the first ring. Higher than that of any ring an earlier sequencer gave to the same daemons.
+    /// The sequence of the first ring. It must be higher than that of any ring that an earlier sequencer gave to the same
+    /// daemons.
     pub first_ring_sequence: u64,
-    /// From sending a message to its place in the total order.
+    /// Delay from sending a message until it is ordered.
     pub order_delay: Span,
-    /// From its place in the order to its delivery, drawn for each receiver.
+    /// Delay from ordering to delivery, drawn for each receiver.
     pub delivery_delay: Span,
-    /// How often a delivery stalls, and everything behind it …
+    /// Probability that a delivery stalls, which also delays all later ones.
     pub stall: PerMille,
-    /// … for this long.
+    /// Duration of a stall.
     pub stall_delay: Span,
-    /// From sending to delivery on a stream.
+    /// Delay from sending to delivery on a stream.
     pub stream_delay: Span,
-    /// From the loss of a host or a link to the new ring.
+    /// Delay from the loss of a host or a link to the new ring.
     pub detection_delay: Span,
-    /// From the appearance of a host or the healing of a link to the new ring.
+    /// Delay from the appearance of a host or the healing of a link to the new ring.
     pub merge_delay: Span,
-    /// How often quorum is told at once when a ring forms, before its view.
+    /// Probability that quorum is reported as soon as a ring forms, before its view.
     pub quorum_first: PerMille,
-    /// Else how long after the view it is told.
+    /// Delay from the view to the quorum notification, if that does not come first.
     pub quorum_delay: Span,
-    /// How often a ring with quorum is first said to have none.
+    /// Probability that a ring with quorum is first reported to have none.
     pub quorum_flap: PerMille,
-    /// How often a side of a broken ring has not got all that was ordered before.
+    /// Probability that a side of a broken ring has not received all that was ordered before the break.
     pub cut_short: PerMille,
-    /// How often a host of a broken ring still orders, and delivers, its own message on its side alone.
+    /// Probability that a host of a broken ring still orders and delivers its own message, on its side alone.
     pub order_alone: PerMille,
-    /// How often a sender's messages that its side had not got when a ring ended are lost, instead of being delivered
-    /// at the old ring's end or ordered in the next one.
+    /// Probability that a sender loses messages that its side had not received when the ring ended. Otherwise they are delivered
+    /// at the end of the old ring or ordered in the next.
     pub lose_in_flight: PerMille,
 }
 
 impl Settings {
-    /// Well-behaved: at once and in order, nothing is lost that need not be. For the lab.
+    /// Settings for the lab: delivery is immediate and in order, and no message is lost needlessly.
     pub fn calm(configured: BTreeSet<HostId>) -> Settings {
         Settings {
             configured,
@@ -96,7 +92,7 @@ impl Settings {
         }
     }
 
-    /// The worst that the contract allows, often.
+    /// Settings that often produce the worst behaviour that the guarantees allow.
     pub fn worst(configured: BTreeSet<HostId>) -> Settings {
         Settings {
             order_delay: Span::between(0, 20),
@@ -116,7 +112,7 @@ impl Settings {
     }
 }
 
-/// Draws from the seed.
+/// The seeded random number generator.
 #[derive(Debug)]
 pub(crate) struct Dice(Pcg64Mcg);
 
@@ -129,12 +125,12 @@ impl Dice {
         self.between(span.minimum_ms, span.maximum_ms)
     }
 
-    /// Both ends included; the lower one if they are the wrong way round.
+    /// Draws a number from `low` to `high` inclusive. Returns `low` if the range is empty.
     pub(crate) fn between(&mut self, low: u64, high: u64) -> u64 {
         if low >= high { low } else { self.0.random_range(low..=high) }
     }
 
-    /// A number of items out of `length`, from none to all.
+    /// Draws a number from 0 to `length` inclusive.
     pub(crate) fn part_of(&mut self, length: usize) -> usize {
         if length == 0 { 0 } else { self.0.random_range(0..=length) }
     }

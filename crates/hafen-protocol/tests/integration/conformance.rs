@@ -1,4 +1,4 @@
-//! The sequencer passes the contract's tests, calm and at its worst.
+//! The sequencer passes the bus's conformance tests, both without faults and with its worst settings.
 
 use std::collections::BTreeSet;
 
@@ -60,12 +60,12 @@ impl Cluster for Simulated {
         deliveries
     }
     fn exact_streams(&self) -> bool {
-        // A step of time holds several deliveries: the sender may have been given a later view within it.
+        // One time step contains several deliveries, so the sender may have received a later view within it.
         false
     }
 }
 
-/// The worst that can still be awaited: nothing that a script waits for is lost.
+/// The worst settings, but without loss of messages in flight: the scripts wait for those messages.
 fn lossless(hosts: BTreeSet<HostId>) -> Settings {
     Settings { lose_in_flight: PerMille(0), ..Settings::worst(hosts) }
 }

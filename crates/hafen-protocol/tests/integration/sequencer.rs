@@ -1,4 +1,4 @@
-//! The sequencer itself: what it promises to those who drive it.
+//! The sequencer's guarantees to its callers.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ fn drain(sequencer: &mut Sequencer) -> Vec<Output> {
     std::iter::from_fn(|| sequencer.poll_output()).collect()
 }
 
-/// Runs it to a time, deadline by deadline.
+/// Runs the sequencer from timeout to timeout until `end`, and returns its outputs.
 fn run_to(sequencer: &mut Sequencer, end: u64) -> Vec<Output> {
     let mut outputs = Vec::new();
     for _ in 0..100_000 {
@@ -179,7 +179,7 @@ fn what_breaks_the_limits_is_expelled() {
     assert_eq!(expelled, [member(1, 1), member(2, 0), member(9, 1)]);
 }
 
-/// The last word that a member heard about quorum.
+/// Returns the last quorum state that was delivered to a member.
 fn last_quorum(outputs: &[Output], to: MemberId) -> Option<bool> {
     let mut words = outputs.iter().filter_map(|output| match output {
         Output::Deliver { to: receiver, delivery: Delivery::Quorum { quorate, .. } } if *receiver == to => {
@@ -208,7 +208,7 @@ fn one_alone_proceeds_without_hosts_that_a_human_has_proven_off() {
     sequencer.handle(at(2000), proceed(&[3]));
     let outputs = [drain(&mut sequencer), run_to(&mut sequencer, 3000)].concat();
     assert_eq!(last_quorum(&outputs, member(1, 1)), Some(true));
-    // One of them is seen again: its vote is expected again, and it is there.
+    // One of the hosts returns. Its vote is expected again and is present, so quorum holds.
     sequencer.handle(at(3000), Input::HostUp(HostId(2)));
     let outputs = run_to(&mut sequencer, 5000);
     assert_eq!(last_quorum(&outputs, member(1, 1)), Some(true));

@@ -1,4 +1,4 @@
-//! Fragments, windows and garbage.
+//! The transport: fragmentation, the send window, and malformed frames.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -82,7 +82,7 @@ fn the_window_also_counts_frames() {
     }
     let frames = drain(&mut one);
     assert_eq!(frames.len(), WINDOW_FRAMES_MAXIMUM);
-    // A lost frame in between does not keep the window shut: a later one that came back stands for all before it.
+    // A lost frame does not block the window: a frame that is delivered back to its sender acknowledges all earlier ones.
     one.receive(member(1), &frames[9]).unwrap();
     assert_eq!(drain(&mut one).len(), 10);
 }

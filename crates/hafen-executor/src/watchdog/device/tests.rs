@@ -1,4 +1,4 @@
-//! A device with the habits of real drivers, on a clock of its own.
+//! Tests with a fake device that has the quirks of real drivers, on a simulated clock.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -11,13 +11,13 @@ const NO_IOCTL: i32 = 25;
 const INVALID: i32 = 22;
 const BUSY: i32 = 16;
 
-/// What a driver makes of a timeout in seconds.
+/// A driver's response to a requested timeout in seconds: the timeout that it sets, or an errno.
 type Fit = fn(u32) -> Result<u32, i32>;
 
 #[derive(Clone, Copy)]
 struct Habits {
     fit: Fit,
-    /// Whether it tells its timeout.
+    /// Whether the driver reports its timeout.
     tells: bool,
     nowayout: bool,
     magic_close: bool,
@@ -29,7 +29,7 @@ struct Hardware {
     habits: Habits,
     now_ms: u64,
     timeout_s: u32,
-    /// When it resets the host.
+    /// The time at which the watchdog resets the host.
     expires_ms: Option<u64>,
     held: bool,
 }
@@ -44,7 +44,7 @@ impl Hardware {
 struct Bench(Arc<Mutex<Hardware>>);
 
 impl Bench {
-    /// Its own timeout is 30 s.
+    /// Creates a device with a default timeout of 30 s.
     fn new(habits: Habits) -> Self {
         let hardware = Hardware { habits, now_ms: 0, timeout_s: 30, expires_ms: None, held: false };
         Self(Arc::new(Mutex::new(hardware)))
@@ -68,7 +68,7 @@ impl Bench {
         Device::opened_by("/dev/watchdog".into(), Box::new(open))
     }
 
-    /// Does what the plan wants, for so long. Panics when the host is reset.
+    /// Carries out the plan's orders for `ms` milliseconds. Panics if the host is reset.
     fn live(&self, plan: &mut Plan, device: &mut Device, ms: u64, may_feed: bool) {
         let until_ms = self.hardware().now_ms + ms;
         loop {
@@ -153,7 +153,8 @@ impl Drop for Handle {
 
 const WISH: Wish = Wish { timeout_ms: 2_000, limit_ms: 9_000 };
 
-/// The habits that drivers have with timeouts; the timeout in force for a wish of 2 s, up to 9 s; whether that is short enough.
+/// Each driver has a name, its quirks, the effective timeout for a request of 2 s with a limit of 9 s, and whether that is short
+/// enough.
 fn drivers() -> Vec<(&'static str, Habits, Option<u64>, bool)> {
     let with = |fit: Fit| Habits { fit, ..PLAIN };
     vec![
@@ -210,7 +211,7 @@ fn a_next_executor_takes_over_in_time() {
         for wish in [WISH, Wish::NONE] {
             plan.want(wish);
             bench.live(&mut plan, &mut device, 5_000, true);
-            // Killed: the kernel closes the device, without a magic close.
+            // The executor is killed: the kernel closes the device, without a magic close.
             drop(device);
             bench.hardware().now_ms += 900;
             let (wish, idle) = plan.to_remember().expect("it runs");

@@ -1,4 +1,5 @@
-//! What the tests of the process share: an executor in a process of its own, agents that obey files, a daemon's client.
+//! Helpers for the executor tests: an executor in its own process, agents that are controlled by files, and a client that acts as
+//! the daemon.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -14,13 +15,14 @@ use hafen_executor::{ExecutorConfig, run};
 use hafen_sys::{ProcessIdentity, Signal};
 use tempfile::TempDir;
 
-/// The longest that anything here is waited for: only a failing test takes as long.
+/// Timeout of every wait. Only a failing test reaches it.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 const FOLDER_VARIABLE: &str = "HAFEN_TEST_EXECUTOR_FOLDER";
-/// Set where daemons that hang are to be ended soon. Elsewhere the test itself is the daemon.
+/// Environment variable that makes the executor kill a hung daemon quickly. It is unset in most tests, where the test process
+/// itself is the daemon.
 pub(crate) const HANGS_VARIABLE: &str = "HAFEN_TEST_ENDS_HUNG_DAEMONS";
 
-/// The executor's process, where [`FOLDER_VARIABLE`] is set.
+/// Entry point of the executor's process. Does nothing unless [`FOLDER_VARIABLE`] is set.
 #[test]
 fn executor_process() {
     let Some(folder) = std::env::var_os(FOLDER_VARIABLE).map(PathBuf::from) else { return };
@@ -48,15 +50,15 @@ fn executor_process() {
     }
 }
 
-/// A host: a folder with agents, a journal and a socket, and at times an executor.
+/// A test host: a folder with agents, a journal and a socket, and optionally a running executor.
 pub(crate) struct Host {
     folder: TempDir,
     pub(crate) executor: Option<Child>,
-    /// Processes to be ended with the test, whatever becomes of it.
+    /// Processes to kill when the test ends, even if it fails.
     left: Vec<ProcessIdentity>,
 }
 
-/// The agent: it writes a line to `log` and does what the file `behaviour-TASK` says, a shell script.
+/// The test agent. It logs its begin and end to `log`, and runs the shell script `behaviour-TASK` in between.
 const AGENT: &str = r#"cd "$OCF_RESKEY_folder" || exit 1
 echo "$OCF_RESOURCE_INSTANCE $1 begin $$" >> log
 test -e "behaviour-$1" && . "./behaviour-$1"
@@ -74,7 +76,8 @@ impl Host {
         self.folder.path()
     }
 
-    /// Writes an executable script, through another process: see the same in the tests of the agents.
+    /// Writes an executable script from a separate process. A writable descriptor in this process could leak into a child that
+    /// another test is starting, and the kernel would then refuse to run the script.
     pub(crate) fn script(&self, name: &str, body: &str) {
         let path = self.path().join(name);
         std::fs::create_dir_all(path.parent().expect("a folder")).expect("the folder can be made");
@@ -90,7 +93,7 @@ impl Host {
         assert!(writer.wait().expect("sh ends").success());
     }
 
-    /// What the agent does at this task.
+    /// Sets the script that the agent runs for `task`.
     pub(crate) fn behaviour(&self, task: &str, body: &str) {
         let path = self.path().join(format!("behaviour-{task}"));
         let new = path.with_extension("new");
@@ -103,12 +106,12 @@ impl Host {
         text.lines().map(str::to_owned).collect()
     }
 
-    /// How many lines of the log begin with this.
+    /// Counts the log lines that start with `beginning`.
     pub(crate) fn count(&self, beginning: &str) -> usize {
         self.log().iter().filter(|line| line.starts_with(beginning)).count()
     }
 
-    /// Waits for a line of the log that begins with this, and gives the process in it.
+    /// Waits for a log line that starts with `beginning`, and returns the process that it names.
     pub(crate) async fn process_at(&mut self, beginning: &str) -> ProcessIdentity {
         let found = |host: &Self| {
             let line = host.log().into_iter().find(|line| line.starts_with(beginning))?;
@@ -120,7 +123,6 @@ impl Host {
         process
     }
 
-    /// Starts an executor.
     pub(crate) fn start(&mut self) {
         self.start_with("HAFEN_TEST");
     }
@@ -137,7 +139,7 @@ impl Host {
         self.executor = Some(command.spawn().expect("the executor starts"));
     }
 
-    /// Kills the executor as hard as it gets.
+    /// Kills the executor with SIGKILL.
     pub(crate) fn kill(&mut self) {
         let mut executor = self.executor.take().expect("an executor runs");
         executor.kill().expect("it can be killed");
@@ -173,7 +175,8 @@ impl Drop for Host {
                 .next()
                 .and_then(|pid| pid.parse().ok())
                 .and_then(|pid| ProcessIdentity::of(pid).ok());
-            // The log names processes of this test only, and those that are left are its agents.
+            // Kill only this test's agents. The log names only their process ids, and the environment confirms that an id was not
+            // reused.
             let folder = self.path().as_os_str().as_encoded_bytes().to_owned();
             let of_this_test = |process: &ProcessIdentity| {
                 let environment = std::fs::read(format!("/proc/{}/environ", process.pid)).unwrap_or_default();
@@ -189,7 +192,6 @@ impl Drop for Host {
     }
 }
 
-/// Waits until it holds.
 pub(crate) async fn until(mut holds: impl FnMut() -> bool, what: &str) {
     let deadline = Instant::now() + PATIENCE;
     while !holds() {
@@ -198,7 +200,7 @@ pub(crate) async fn until(mut holds: impl FnMut() -> bool, what: &str) {
     }
 }
 
-/// A daemon, as far as the executor sees one.
+/// The daemon's side of a connection to the executor.
 pub(crate) struct Daemon {
     sender: RequestSender,
     receiver: EventReceiver,
@@ -237,7 +239,7 @@ impl Daemon {
         event.expect("an event comes").expect("the connection holds")
     }
 
-    /// The end of the connection; events before it are dropped.
+    /// Waits for the connection to end, and discards the events before that.
     pub(crate) async fn end(&mut self) -> ClientError {
         loop {
             match tokio::time::timeout(PATIENCE, self.receiver.receive()).await.expect("the connection ends")
@@ -248,7 +250,7 @@ impl Daemon {
         }
     }
 
-    /// The next result, which is not acknowledged; other events are dropped.
+    /// Returns the next result without acknowledging it, and discards other events.
     pub(crate) async fn result(&mut self) -> AgentResult {
         loop {
             if let Event::Result(result) = self.event().await {
@@ -262,7 +264,7 @@ impl Daemon {
     }
 }
 
-/// A result in short.
+/// Formats a result as resource, task, exit code and operation status.
 pub(crate) fn short(result: &AgentResult) -> String {
     let AgentResult { operation: Operation { resource, task, .. }, end, .. } = result;
     format!("{resource} {task} {} {}", end.rc.0, end.op_status.code())

@@ -17,9 +17,9 @@ use crate::{driver, history, properties, status_xml};
 
 /// The bounds of the time between two probes of a round.
 const GAP_MS: (u64, u64) = (100, 1_000);
-/// How often a resource with a foreign copy is probed, on that host and where it should run.
+/// The interval for probing a resource with a foreign copy, on that host and on the one where it should run.
 const FOLLOW_UP_INTERVAL_MS: u64 = 10_000;
-/// The least time between two runs of the scheduler, for a configuration that keeps changing.
+/// The minimum time between two runs of the scheduler, in case the configuration keeps changing.
 const REPLAN_INTERVAL_MS: u64 = 10_000;
 
 /// The probe that is running.
@@ -116,8 +116,9 @@ impl Node {
         probes.follow_up_at = next_round_at.unwrap_or(u64::MAX).min(now_ms + FOLLOW_UP_INTERVAL_MS);
     }
 
-    /// Has the scheduler plan the probes of this host as if it had no history. They then obey `resource-discovery` and
-    /// `enable-startup-probes`, and get the same parameters as any other probe. False: the orders are outdated, and it is too early.
+    /// Runs the scheduler to plan this host's probes as if it had no history. They then obey `resource-discovery` and
+    /// `enable-startup-probes`, and get the same parameters as any other probe. Returns false if the orders are outdated and it
+    /// is too early to plan again.
     fn plan_probes(&mut self) -> bool {
         let (host, now_ms) = (self.me().host, self.now.monotonic_ms);
         match &self.copies.probes.planned {
@@ -153,7 +154,7 @@ impl Node {
         }
         let Some(order) = self.copies.probes.orders.get(&resource).cloned().and_then(Admitted::without_claim)
         else {
-            // The resource was deleted, or must no longer be probed here.
+            // The resource was deleted, or must not be probed here any more.
             self.record_probe(&resource, false, &reports);
             return self.encode_report();
         };

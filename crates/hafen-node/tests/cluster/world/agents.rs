@@ -1,4 +1,4 @@
-//! Agents: they work, unless they are told to fail, and what is under way is counted.
+//! Simulated agents. They succeed unless a test makes them fail, and operations in progress are counted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,54 +9,54 @@ use hafen_protocol::{HostId, Incarnation};
 
 use super::{Due, World};
 
-/// How long an agent runs that was not told otherwise.
+/// Default duration of an operation.
 const AGENT_MS: u64 = 5;
 
-/// What agents are told, and what is seen of them.
+/// The agents' scripted behaviour, and what was observed of them.
 #[derive(Default)]
 pub(crate) struct Agents {
-    /// The exit statuses of what fails, by host, resource and task.
+    /// Exit statuses of the operations that fail, by host, resource and task.
     fails: BTreeMap<(u32, String, String), i32>,
-    /// What runs on remote nodes, as `RESOURCE@NODE`.
+    /// The resources that run on remote nodes, as `RESOURCE@NODE`.
     pub(crate) on_remotes: BTreeSet<String>,
-    /// Remote nodes answer no operation: each call ends when it has been tried long enough.
+    /// Whether remote nodes do not answer. Each call then fails at its connect limit or timeout.
     pub(crate) remotes_are_silent: bool,
-    /// How long an agent runs, if not as long as most.
+    /// Duration of operations, instead of `AGENT_MS`.
     pub(crate) takes_ms: Option<u64>,
-    /// How long single operations take, by resource and task.
+    /// Durations of single operations in milliseconds, by resource and task.
     pub(crate) slow: BTreeMap<(String, String), u64>,
     /// The orders of recurring operations, by host and operation key.
     recurring: BTreeMap<(HostId, String), Execute>,
-    /// How many operations are under way on each host.
+    /// Number of operations in progress on each host.
     under_way: BTreeMap<HostId, usize>,
-    /// The most that were under way at a time, by host.
+    /// Peak number of concurrent operations, by host.
     pub(crate) most: BTreeMap<u32, usize>,
-    /// The most that were under way at a time in the whole cluster.
+    /// Peak number of concurrent operations in the whole cluster.
     pub(crate) most_at_all: usize,
     /// The parameters that each operation was last given, by resource and task.
     pub(crate) parameters: BTreeMap<(String, String), BTreeMap<String, String>>,
-    /// What agents tell of the parameters that they cannot take while they run.
+    /// The parameters that agents report as not reloadable.
     pub(crate) restart_parameters: Option<Vec<String>>,
 }
 
 impl Agents {
-    /// From now on a task fails on a host.
+    /// Makes a task fail on a host until `work` is called.
     pub(crate) fn fail(&mut self, host: u32, resource: &str, task: &str, rc: i32) {
         self.fails.insert((host, resource.to_string(), task.to_string()), rc);
     }
 
-    /// The task works again.
+    /// Undoes `fail`.
     pub(crate) fn work(&mut self, host: u32, resource: &str, task: &str) {
         self.fails.remove(&(host, resource.to_string(), task.to_string()));
     }
 
-    /// All that was seen is forgotten.
+    /// Resets the peak counts.
     pub(crate) fn forget_most(&mut self) {
         self.most.clear();
         self.most_at_all = 0;
     }
 
-    /// The recurring operations that a host repeats for a resource, by their intervals.
+    /// Returns the intervals, in milliseconds, of a resource's recurring operations on a host.
     pub(crate) fn watched(&self, host: u32, resource: &str) -> Vec<u64> {
         let its = self.recurring.iter().filter(|((on, _), order)| on.0 == host && order.resource == resource);
         its.map(|(_, order)| order.interval_ms).collect()
@@ -81,7 +81,7 @@ impl Agents {
         if order.interval_ms > 0 {
             self.recurring.insert((host, order.operation_key.clone()), order.clone());
         } else if matches!(order.task.as_str(), "stop" | "migrate_to") {
-            // As the executor does.
+            // Cancel the resource's recurring operations, as the executor does.
             self.recurring.retain(|(on, _), kept| *on != host || kept.resource != order.resource);
         }
         let on_host = self.under_way.entry(host).or_default();
@@ -135,18 +135,18 @@ impl World {
         self.result(host, *order, rc);
     }
 
-    /// Somebody starts a resource past the cluster.
+    /// Starts a resource outside the cluster's control.
     pub(crate) fn appears(&mut self, host: u32, resource: &str) {
         self.hosts.get_mut(&HostId(host)).expect("a host").active.insert(resource.to_owned());
     }
 
-    /// A resource ends by itself, and nobody has looked yet.
+    /// Ends a resource, as in a crash that no monitor has detected yet.
     pub(crate) fn dies(&mut self, host: u32, resource: &str) {
         let state = self.hosts.get_mut(&HostId(host)).expect("a host");
         assert!(state.active.remove(resource), "{resource} runs on host{host}");
     }
 
-    /// The next repetition of a recurring operation finds something else than before.
+    /// Reports a changed result, `rc`, of a recurring operation. With 7 (not running), the resource ends too.
     pub(crate) fn monitor_finds(&mut self, host: u32, operation_key: &str, rc: i32) {
         let key = (HostId(host), operation_key.to_string());
         let order = self.agents.recurring.get(&key).cloned().expect("a recurring operation");

@@ -1,4 +1,4 @@
-//! Daemons that hang or speak another version, and buses that die.
+//! Fault injection: daemons that hang or use another protocol version, and bus failures.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -9,7 +9,7 @@ use hafen_protocol::{Delivery, HostId, Incarnation, MemberId, Transmission, Tran
 use super::{World, sequencer};
 
 impl World {
-    /// Tells all daemons that their ring has quorum after all.
+    /// Sets `counts_votes`, and reports quorum to all daemons.
     pub(crate) fn count_votes(&mut self) {
         self.counts_votes = true;
         for host in self.hosts.keys().copied().collect::<Vec<_>>() {
@@ -18,7 +18,7 @@ impl World {
         }
     }
 
-    /// Starts a daemon that only greets, in another version of the messages.
+    /// Starts a daemon with another protocol version. It sends only hellos.
     pub(crate) fn start_foreign_daemon(&mut self, host: u32, protocol: u32) {
         self.counter += 1;
         let state = self.hosts.get_mut(&HostId(host)).expect("a host");
@@ -28,7 +28,7 @@ impl World {
         self.sequencer(sequencer::Input::ProcessJoin(member));
     }
 
-    /// The foreign daemon greets each view.
+    /// Sends the foreign daemon's hello for a view.
     pub(super) fn greet_as_foreigner(&mut self, member: MemberId, protocol: u32, view: &View) {
         let hello = Hello {
             protocol,
@@ -83,7 +83,7 @@ impl World {
         self.hosts.get_mut(&HostId(host)).expect("a host").disk = Default::default();
     }
 
-    /// Lets a daemon that hangs go on.
+    /// Resumes a hung daemon, and delivers its queued inputs.
     pub(crate) fn resume(&mut self, host: u32) {
         let backlog = self.hosts.get_mut(&HostId(host)).expect("a host").hung.take().unwrap_or_default();
         for input in backlog {
@@ -91,13 +91,13 @@ impl World {
         }
     }
 
-    /// A host's bus dies; its host leaves the ring.
+    /// Makes a host's bus fail. The host leaves the ring.
     pub(crate) fn lose_bus(&mut self, host: u32, reason: &str) {
         self.sequencer(sequencer::Input::HostDown(HostId(host)));
         self.input(HostId(host), Input::Bus(Delivery::Lost { reason: reason.to_string() }));
     }
 
-    /// A host's bus is back.
+    /// Undoes `lose_bus`.
     pub(crate) fn restore_bus(&mut self, host: u32) {
         let member = self.hosts[&HostId(host)].member;
         self.sequencer(sequencer::Input::HostUp(HostId(host)));

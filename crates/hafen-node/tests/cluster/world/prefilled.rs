@@ -65,7 +65,7 @@ impl World {
                 hosts_off: None,
             }));
         }
-        // They meet in one view instead of one for each host.
+        // Make the daemons meet in a single view, instead of a new view for each host.
         hosts.iter().for_each(|host| self.sequencer(Input::Isolate(*host)));
         self.pass(20_000);
         hosts.into_iter().for_each(|host| self.start_daemon(host));
