@@ -1,4 +1,4 @@
-//! What is kept of an agent's output: bounded, however much it writes.
+//! Captures an agent's output in bounded memory, however much the agent writes.
 
 use crate::outcome::shortened;
 use std::collections::VecDeque;
@@ -33,7 +33,8 @@ impl Capture {
         self.left_out > 0
     }
 
-    /// As text, with a remark where something was left out. Bytes that are no UTF-8 and control characters are replaced.
+    /// Returns the output as text, with a marker between head and tail if bytes were dropped. Invalid UTF-8 and control
+    /// characters are replaced.
     pub(crate) fn into_text(self) -> String {
         let mut bytes = self.head;
         if self.left_out > 0 && self.tail_limit > 0 {
@@ -47,7 +48,7 @@ impl Capture {
     }
 }
 
-/// Whether XML and terminals take the character as it is.
+/// Whether the character is safe in XML and on a terminal.
 fn is_harmless(letter: char) -> bool {
     !letter.is_control() && letter != '\u{fffe}' && letter != '\u{ffff}' || matches!(letter, '\n' | '\t')
 }
@@ -55,7 +56,7 @@ fn is_harmless(letter: char) -> bool {
 /// The prefix by which agents mark a line of their standard error as the reason for their exit code.
 pub(crate) const EXIT_REASON_PREFIX: &str = "ocf-exit-reason:";
 
-/// The last reason that an agent gave on its standard error.
+/// Returns the last exit reason in an agent's standard error.
 pub(crate) fn exit_reason(stderr: &str) -> Option<String> {
     let reason = stderr.lines().rev().find_map(|line| line.trim_start().strip_prefix(EXIT_REASON_PREFIX))?;
     shortened(reason)

@@ -1,4 +1,6 @@
-//! cluster-glue's `external/*` plugins: the action and the host as arguments, the parameters in the environment.
+//! Calls cluster-glue's `external/*` fence plugins. They get the action and the target as arguments, and the device's parameters
+//! in the environment. A parameter is exported only if the plugin declares it and its name is not reserved. Otherwise a parameter
+//! such as `LD_PRELOAD` could run other code as root.
 
 use std::io;
 use std::path::Path;
@@ -9,9 +11,9 @@ use hafen_cib::xml::{escaped_content, escaped_value};
 use crate::fence::FenceInvocation;
 use crate::ocf::{TOOL_PATH, bare_command};
 
-/// Where the plugins find their helpers (`ha_log.sh`).
+/// Folder of the plugins' helpers (`ha_log.sh`).
 const HELPERS: &str = "/usr/share/cluster-glue";
-/// What a plugin is asked to describe itself, in the order of the answers.
+/// The actions by which a plugin describes itself, in the order in which their output is parsed.
 const QUESTIONS: [&str; 6] = [
     "getinfo-devid",
     "getinfo-devname",
@@ -20,10 +22,10 @@ const QUESTIONS: [&str; 6] = [
     "getinfo-xml",
     "getconfignames",
 ];
-/// Stands between two answers. No plugin writes it.
+/// Separates the output of two such actions. No plugin prints it.
 const SEPARATOR: &str = "--8<-- hafen --8<--";
-/// Variables by which a shell, an interpreter or the loader runs something else, and those that the call itself sets. No parameter
-/// has such a name, whatever a plugin says of itself.
+/// Variables that make a shell, an interpreter or the loader run other code, and those that the call itself sets. A parameter
+/// with such a name is never exported, even if the plugin declares it.
 const RESERVED: [&str; 17] = [
     "BASHOPTS",
     "CDPATH",
@@ -43,11 +45,11 @@ const RESERVED: [&str; 17] = [
     "SHELL",
     "SHELLOPTS",
 ];
-/// The same, by how they begin.
+/// Prefixes of further reserved variables.
 const RESERVED_BEGINNINGS: [&str; 5] = ["BASH_", "HAFEN_", "LD_", "PYTHON", "MALLOC_"];
 
-/// Gives the plugin (`$0`) those parameters that it names itself: in `getconfignames`, or as optional ones in its description only.
-/// Until then they stand in variables that mean nothing to anyone.
+/// Script that exports the parameters that the plugin (`$0`) declares: in `getconfignames`, or, if optional, only in
+/// `getinfo-xml`. Until then the values are in `HAFEN_of_*` variables, which have no effect.
 const GIVE_PARAMETERS: &str = r#"HAFEN_known=" $("$0" getconfignames 2> /dev/null | tr '\n\t' '  ') "
 for HAFEN_name in $HAFEN_names; do
     case $HAFEN_known in
@@ -67,7 +69,7 @@ done
 unset HAFEN_names HAFEN_name HAFEN_described
 "#;
 
-/// Looks whether all parameters are there that the plugin needs, then asks it for its status.
+/// Script that checks that all required parameters are set, then runs the plugin's `status`.
 const CHECK: &str = r#"for name in $HAFEN_known; do
     if ! printenv "$name" > /dev/null; then
         echo "the parameter $name is not set" >&2
@@ -76,10 +78,10 @@ const CHECK: &str = r#"for name in $HAFEN_known; do
 done
 exec "$0" status"#;
 
-/// Runs the plugin with the arguments of the script.
+/// Script that runs the plugin with the script's arguments.
 const RUN: &str = r#"exec "$0" "$@""#;
 
-/// A plugin's word for an action.
+/// Returns the plugins' name for an action.
 fn word(action: &str) -> &str {
     match action {
         "reboot" => "reset",
@@ -89,10 +91,10 @@ fn word(action: &str) -> &str {
     }
 }
 
-/// The command for an action.
+/// Builds the command for an action.
 ///
 /// # Errors
-/// Host names and parameters that a command cannot carry.
+/// If the target's name begins with `-`.
 pub(crate) fn command(executable: &Path, invocation: &FenceInvocation) -> io::Result<Command> {
     let invalid = |text: &str| io::Error::new(io::ErrorKind::InvalidInput, text.to_owned());
     let action = invocation.word();
@@ -154,7 +156,7 @@ fn questions() -> String {
     format!("{asked}exit 0")
 }
 
-/// The metadata that a plugin's answers make.
+/// Builds the metadata from a plugin's output for [`QUESTIONS`].
 pub(crate) fn metadata(kind: &str, answers: &str) -> Result<String, String> {
     let answers: Vec<&str> = answers.split(SEPARATOR).map(str::trim).collect();
     let [id, name, description, url, parameters, names, _] = answers[..] else {
@@ -174,7 +176,7 @@ pub(crate) fn metadata(kind: &str, answers: &str) -> Result<String, String> {
     Ok(wrapped(kind, shown, long.trim(), &parameters))
 }
 
-/// A document in the form of fence-agents' metadata.
+/// Builds a metadata document in the format of fence-agents.
 pub(crate) fn wrapped(kind: &str, short: &str, long: &str, parameters: &str) -> String {
     let actions: String = ["on", "off", "reboot", "status", "monitor", "list", "metadata"]
         .map(|name| format!("<action name=\"{name}\" timeout=\"20s\"/>"))

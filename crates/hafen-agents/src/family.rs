@@ -6,7 +6,7 @@ use hafen_cib::old_names::exchanged;
 
 use crate::fence::FenceInvocation;
 
-/// cluster-glue's plugins in C, which only its own library can load, and the agents of fence-agents that drive the same devices.
+/// cluster-glue's plugins in C, which only its own library can load, each with the agent of fence-agents for the same device.
 const PLUGINS_IN_C: &[(&str, Option<&str>)] = &[
     ("apcmaster", Some("fence_apc")),
     ("apcsmart", None),
@@ -24,7 +24,7 @@ const PLUGINS_IN_C: &[(&str, Option<&str>)] = &[
     ("wti_nps", Some("fence_wti")),
 ];
 
-/// What to use for an agent that cannot be run here, in a sentence.
+/// Returns a hint on how to replace a plugin in [`PLUGINS_IN_C`]. `None` for other agents.
 pub(crate) fn replacement(kind: &str) -> Option<String> {
     let (_, replacement) = PLUGINS_IN_C.iter().find(|(name, _)| *name == kind)?;
     let advice = match replacement {
@@ -34,7 +34,8 @@ pub(crate) fn replacement(kind: &str) -> Option<String> {
     Some(format!("stonith:{kind} is a plugin of cluster-glue that only its own library can load: {advice}"))
 }
 
-/// The agent that is run for an old name, and what to tell about it: the table of `hafen config translate`.
+/// Translates a deprecated agent name with the table of `hafen config translate`. Returns the current agent, its parameters, and
+/// a note for the user. `None` if the table lacks the name.
 pub fn translated(
     kind: &str,
     parameters: &BTreeMap<String, String>,
@@ -51,7 +52,7 @@ pub fn translated(
 }
 
 impl FenceInvocation {
-    /// The same invocation with today's names, and what to tell about it.
+    /// Returns the invocation with the current agent and parameter names, and a note for the user if it was translated.
     pub(crate) fn of_today(&self) -> (Self, Option<String>) {
         match translated(&self.agent, &self.parameters) {
             Some((agent, parameters, note)) => (Self { agent, parameters, ..self.clone() }, Some(note)),

@@ -1,4 +1,6 @@
-//! How fence agents are called: options as lines `key=value` on their standard input.
+//! Calls fence agents, which read their options as `key=value` lines from standard input. If an option appears twice, an agent
+//! uses the last line. So the action comes last, and each value is cut at its first line break. Otherwise a parameter could
+//! change the action or the target.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -12,30 +14,28 @@ use hafen_cib::fence_options::name_of_today;
 use crate::name::{AgentClass, AgentName};
 use crate::ocf::{Invocation, bare_command};
 
-/// An action of a fence agent.
+/// A call of a fence agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FenceInvocation {
-    /// The agent: `fence_ipmilan`.
+    /// Name of the agent, such as `fence_ipmilan`.
     pub agent: String,
     /// `on`, `off`, `reboot`, `status`, `monitor`, `list` or `metadata`. A parameter `pcmk_ACTION_action` replaces it.
     pub action: String,
-    /// The host that it is about, by its cluster name: `nodename`.
+    /// The target's name in the cluster, passed as `nodename`.
     pub target: Option<String>,
-    /// The host's name in the device: `port`, or what `pcmk_host_argument` says. Without one, `target`.
+    /// The target's name on the device, passed as `port` or as the option that `pcmk_host_argument` names. Defaults to `target`.
     pub port: Option<String>,
-    /// The device's parameters. Those named `pcmk_*` are the cluster's own and not handed on.
+    /// The device's parameters. Those named `pcmk_*` are for the cluster, and are not passed to the agent.
     pub parameters: BTreeMap<String, String>,
-    /// How long it may take.
     pub timeout: Duration,
 }
 
 impl FenceInvocation {
-    /// The agent's full name.
     pub fn agent_name(&self) -> AgentName {
         AgentName { class: AgentClass::Stonith, provider: None, kind: self.agent.clone() }
     }
 
-    /// What the operation of a resource of class `stonith` runs. `None`: nothing has to run for it, it is done.
+    /// Returns the call for an operation on a resource of class `stonith`. `None` for `stop`, which succeeds without a call.
     pub(crate) fn of_resource(invocation: &Invocation) -> Option<Self> {
         (invocation.task != "stop").then(|| Self {
             agent: invocation.agent.kind.clone(),
@@ -51,21 +51,20 @@ impl FenceInvocation {
         self.parameters.get(name).map(String::as_str).filter(|value| !value.is_empty())
     }
 
-    /// What the agent is told to do.
+    /// Returns the action that the agent gets, after applying `pcmk_ACTION_action`.
     pub(crate) fn word(&self) -> &str {
         self.setting(&format!("pcmk_{}_action", self.action)).unwrap_or(&self.action)
     }
 
-    /// The parameters that are the agent's own.
+    /// Returns the parameters that are passed to the agent.
     pub(crate) fn own_parameters(&self) -> impl Iterator<Item = (&str, &str)> {
         let own =
             self.parameters.iter().filter(|(name, _)| !name.starts_with("pcmk_") && !is_of_the_cluster(name));
         own.map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
-    /// The agent's standard input. What names the target is added where the configuration does not say it by any name of that
-    /// option. Of an option that has two lines the agent takes the last one: that is the one with today's name, and of all lines
-    /// the action.
+    /// Returns the agent's standard input. An option that names the target is added unless the configuration sets it under any of
+    /// its names. The agent uses the last line of an option, so current names follow deprecated ones, and the action comes last.
     pub(crate) fn options(&self) -> String {
         let own: Vec<(&str, &str)> = self.own_parameters().collect();
         let mut lines: Vec<(&str, &str)> = Vec::new();
@@ -94,20 +93,21 @@ impl FenceInvocation {
     }
 }
 
-/// Parameters that Pacemaker documents for fence devices and keeps to itself.
+/// Whether Pacemaker uses this parameter of a fence device itself, and does not pass it to the agent.
 fn is_of_the_cluster(name: &str) -> bool {
     matches!(name, "provides" | "stonith-timeout" | "priority" | "crm_feature_set")
         || name.starts_with("CRM_meta_")
 }
 
-/// The command, with the options in an unnamed file as its standard input: an agent that reads nothing blocks nobody.
+/// Builds the command. Its standard input is an anonymous file with the options, so an agent that does not read them cannot block
+/// the caller.
 pub(crate) fn command(executable: &Path, invocation: &FenceInvocation) -> io::Result<Command> {
     let mut options =
         File::from(rustix::fs::memfd_create(c"fence-options", rustix::fs::MemfdFlags::CLOEXEC)?);
     options.write_all(invocation.options().as_bytes())?;
     options.rewind()?;
     let mut command = bare_command(executable);
-    // By this name agents know that their caller limits their time, and leave out their own short limits.
+    // With this value, agents rely on the caller's timeout and disable their own short ones.
     command.env("PCMK_service", "pacemaker-fenced");
     command.stdin(Stdio::from(options));
     Ok(command)

@@ -1,7 +1,7 @@
-//! `meatware` and `null`: fencing by a human, and no fencing at all.
+//! The built-in fence devices `meatware` (manual fencing) and `null` (no fencing).
 //!
-//! `meatware` says in the log what a human has to do, and waits at a FIFO named like the host. `meatclient -c HOST` writes to
-//! it. A FIFO that nobody reads belongs to nobody: so a host that nobody has to fence cannot be confirmed.
+//! `meatware` logs an instruction for the operator, and waits on a FIFO named after the target. `meatclient -c HOST` writes the
+//! confirmation to it. A FIFO without a reader is ignored, so a host can be confirmed only while its fencing is pending.
 
 use std::fs;
 use std::io::{self, Write};
@@ -19,50 +19,41 @@ use crate::fence::FenceInvocation;
 use crate::name::FenceFamily;
 use crate::outcome::{OcfExitCode, OpStatus, Outcome};
 
-/// Where fencings wait for a human.
+/// Folder of the FIFOs on which fencings wait for the operator.
 pub const MEATWARE_DIR: &str = "/run/hafen/meatware";
-/// How long a confirmation may take to be seen.
+/// Timeout for the pending fencing to accept a confirmation.
 const SEEN_TIMEOUT: Duration = Duration::from_secs(5);
-/// Between two looks whether it was seen.
+/// Interval of the checks whether the confirmation was accepted.
 const SEEN_PAUSE: Duration = Duration::from_millis(20);
-/// The longest confirmation, in bytes.
 const CONFIRMATION_BYTES_LIMIT: usize = 512;
-/// The longest host name, in bytes.
 const NAME_BYTES_LIMIT: usize = 255;
-/// The log's socket.
+/// The syslog socket.
 const LOG_SOCKET: &str = "/dev/log";
 /// `LOG_DAEMON` and `LOG_CRIT`.
 const LOG_PRIORITY: u8 = 3 << 3 | 2;
 
-/// What an operator is told on each look at a device that does nothing.
+/// The warning that `null` prints on every action that succeeds, except `metadata`.
 pub(crate) const NULL_WARNING: &str =
     "stonith:null fences nothing and says that it did: a host that still runs destroys shared data";
 
-/// Why a host was not confirmed.
+/// Error of [`meatclient_confirm`].
 #[derive(Debug, thiserror::Error)]
 pub enum ConfirmError {
-    /// The name is none.
+    /// The name is not a valid host name.
     #[error("{0:?} is no host's name")]
     Name(String),
-    /// Nothing waits for this host.
+    /// No manual fencing of this host is pending.
     #[error("nobody waits for {host} to be fenced by hand{}", waiting_text(.waiting))]
     NotWaiting {
-        /// The host.
         host: String,
-        /// The hosts that are waited for.
+        /// The hosts whose manual fencing is pending.
         waiting: Vec<String>,
     },
-    /// The confirmation was written, and not taken.
+    /// The confirmation was written, but not accepted in time.
     #[error("the confirmation for {0} was not taken: look into the log, and try again")]
     NotSeen(String),
-    /// The system's words.
     #[error("cannot confirm {host}: {source}")]
-    Io {
-        /// The host.
-        host: String,
-        /// What went wrong.
-        source: io::Error,
-    },
+    Io { host: String, source: io::Error },
 }
 
 fn waiting_text(waiting: &[String]) -> String {
@@ -72,7 +63,7 @@ fn waiting_text(waiting: &[String]) -> String {
     }
 }
 
-/// The hosts that somebody has to fence by hand, on this host.
+/// Returns the targets of the manual fencings that are pending on this host.
 pub fn meatware_waiting(folder: &Path) -> Vec<String> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     let fifos = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_fifo()));
@@ -89,12 +80,12 @@ fn has_reader(path: &Path) -> bool {
 fn open_to_write(path: &Path) -> io::Result<fs::File> {
     let flags = (OFlags::NONBLOCK | OFlags::NOFOLLOW).bits().cast_signed();
     let file = fs::OpenOptions::new().write(true).custom_flags(flags).open(path)?;
-    // Anything else of that name would take the words and tell nobody.
+    // Any other kind of file would accept the confirmation without passing it to the fencing.
     if file.metadata()?.file_type().is_fifo() { Ok(file) } else { Err(io::ErrorKind::NotFound.into()) }
 }
 
-/// Tells the fencing that waits for it that a human has made sure that the host is off (`meatclient -c HOST`). Returns when
-/// that is taken. Blocks for a few seconds at most.
+/// Sends the operator's confirmation that `host` is off to the pending fencing (`meatclient -c HOST`). Blocks until the fencing
+/// has accepted it, for a few seconds at most.
 pub fn meatclient_confirm(folder: &Path, host: &str) -> Result<(), ConfirmError> {
     if !is_host_name(host) {
         return Err(ConfirmError::Name(host.to_owned()));
@@ -133,7 +124,7 @@ fn is_host_name(name: &str) -> bool {
         && name.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter))
 }
 
-/// What a human has to do.
+/// Returns the instruction for the operator.
 fn message(host: &str) -> String {
     format!(
         "OPERATOR INTERVENTION REQUIRED to reset {host}. Run \"meatclient -c {host}\" AFTER power-cycling the machine, \
@@ -141,20 +132,20 @@ fn message(host: &str) -> String {
     )
 }
 
-/// Writes to the system's log, if there is one.
+/// Writes to syslog, if it is available.
 fn log(text: &str) {
     let line = format!("<{LOG_PRIORITY}>hafen: {text}");
     let sent = UnixDatagram::unbound().and_then(|socket| {
         socket.set_nonblocking(true)?;
         socket.send_to(line.as_bytes(), LOG_SOCKET)
     });
-    // The executor's own output and the event log say the same.
+    // Fall back to the executor's own log. The event log has the same information.
     if sent.is_err() {
         tracing::warn!("{text}");
     }
 }
 
-/// A fencing that waits for a human.
+/// A fencing that waits for the operator's confirmation.
 #[derive(Debug)]
 pub(crate) struct Waiting {
     path: PathBuf,
@@ -170,7 +161,7 @@ impl Drop for Waiting {
 }
 
 impl Waiting {
-    /// Says what has to be done, and opens the FIFO.
+    /// Creates and opens the FIFO, and logs the instruction for the operator.
     pub(crate) fn begin(folder: &Path, host: &str) -> io::Result<Self> {
         fs::DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
         let path = folder.join(host);
@@ -183,13 +174,13 @@ impl Waiting {
             _ => {}
         }
         rustix::fs::mknodat(CWD, &path, FileType::Fifo, Mode::RUSR | Mode::WUSR, 0)?;
-        // Opened for both, so that its end is not seen when a writer goes.
+        // Opened for writing too, so that there is no end of file when a writer closes it.
         let fifo = pipe::OpenOptions::new().read_write(true).open_receiver(&path)?;
         log(&message(host));
         Ok(Self { path, host: host.to_owned(), fifo, heard: Vec::new() })
     }
 
-    /// Waits until the host is confirmed. Nothing is lost when the future is dropped.
+    /// Waits for the confirmation. Cancel safe.
     pub(crate) async fn confirmed(&mut self) -> io::Result<()> {
         let wanted = confirmation(&self.host);
         loop {
@@ -207,7 +198,7 @@ impl Waiting {
                     return Ok(());
                 }
             }
-            // What has no end is no confirmation.
+            // An overlong line cannot be a confirmation.
             if self.heard.len() > CONFIRMATION_BYTES_LIMIT {
                 self.heard.clear();
             }
@@ -215,15 +206,15 @@ impl Waiting {
     }
 }
 
-/// What an action of a built-in device comes to.
+/// Result of an action of a built-in device.
 pub(crate) enum BuiltIn {
-    /// It is done.
+    /// The action has ended.
     Ended(Outcome),
-    /// A human has to do it for this host.
+    /// The operator has to fence this host.
     Human(String),
 }
 
-/// An action of `meatware` or `null`.
+/// Runs an action of `meatware` or `null`.
 pub(crate) fn built_in(family: FenceFamily, invocation: &FenceInvocation) -> BuiltIn {
     let setting = |name: &str| invocation.parameters.get(name).map_or("", String::as_str);
     let hosts: Vec<&str> =

@@ -1,5 +1,6 @@
-//! Init scripts: class `lsb` (the Linux Standard Base, "Init Script Actions"), class `service` where there is no systemd, and
-//! class `heartbeat`, the scripts of Heartbeat 1 such as `drbddisk`, whose parameters are words before the action.
+//! Runs init scripts: class `lsb` (the Linux Standard Base, "Init Script Actions"), class `service` if a script of that name
+//! exists, and class `heartbeat`. The last are Heartbeat 1 scripts such as `drbddisk`, which get their parameters as arguments
+//! before the action.
 
 use std::fs;
 use std::path::Path;
@@ -11,18 +12,19 @@ use crate::name::{AgentClass, AgentName};
 use crate::ocf::{Invocation, bare_command};
 use crate::outcome::{OcfExitCode, OpStatus, Outcome};
 
-/// What an exit status means in the terms of OCF.
+/// Maps a script's result to an OCF exit code.
 pub(crate) type Reading = fn(&Outcome) -> OcfExitCode;
 
-/// No header of a script is longer, in lines.
+/// Number of lines of a script that are searched for its header.
 const HEADER_LINES_MAXIMUM: usize = 200;
 
-/// Whether scripts are what this class runs.
+/// Whether agents of this class are init scripts.
 pub(crate) fn is_of(class: AgentClass) -> bool {
     matches!(class, AgentClass::Lsb | AgentClass::Service | AgentClass::Heartbeat)
 }
 
-/// The command for an action, and how its end is read. The error is the outcome where scripts have no such action.
+/// Returns the command for an action, and the mapping of its result. The error is the outcome of an action that scripts do not
+/// have.
 pub(crate) fn command(executable: &Path, invocation: &Invocation) -> Result<(Command, Reading), Outcome> {
     let is_heartbeat = invocation.agent.class == AgentClass::Heartbeat;
     let (word, reading): (&str, Reading) = match (invocation.task.as_str(), is_heartbeat) {
@@ -42,18 +44,19 @@ pub(crate) fn command(executable: &Path, invocation: &Invocation) -> Result<(Com
     Ok((command, reading))
 }
 
-/// The parameters named 1, 2, … in their order.
+/// Returns the values of the parameters named 1, 2, and so on, in order.
 fn words(invocation: &Invocation) -> impl Iterator<Item = &str> {
     let numbers = 1..=invocation.parameters.len();
     numbers.map_while(|number| invocation.parameters.get(&number.to_string()).map(String::as_str))
 }
 
-/// The end of `start` and `stop`: the numbers up to 7 mean the same in OCF.
+/// Maps the exit status of `start` and `stop`. Codes up to 7 have the same meaning in OCF.
 fn action(outcome: &Outcome) -> OcfExitCode {
     if outcome.rc.0 > OcfExitCode::NOT_RUNNING.0 { OcfExitCode::ERROR } else { outcome.rc }
 }
 
-/// The end of `status`: 1 and 2 are dead with a file left, 3 is not running, 4 unknown; 150 is Pacemaker's "not installed".
+/// Maps the exit status of `status`: 1 and 2 mean dead with a leftover file, 3 not running, 4 unknown. 150 is Pacemaker's "not
+/// installed".
 fn status(outcome: &Outcome) -> OcfExitCode {
     match outcome.rc.0 {
         0 => OcfExitCode::OK,
@@ -63,7 +66,8 @@ fn status(outcome: &Outcome) -> OcfExitCode {
     }
 }
 
-/// Scripts of Heartbeat say it in words: `running` or `OK`, and `stopped`; those that print nothing, by the exit status.
+/// Maps the result of a Heartbeat script's `status`, which prints `running`, `OK` or `stopped`. If it prints nothing, the exit
+/// status decides.
 fn heartbeat_status(outcome: &Outcome) -> OcfExitCode {
     let said = outcome.stdout.to_ascii_lowercase();
     let says = |word: &str| said.split(|letter: char| !letter.is_alphanumeric()).any(|said| said == word);
@@ -75,7 +79,7 @@ fn heartbeat_status(outcome: &Outcome) -> OcfExitCode {
     }
 }
 
-/// What a script's comments say of it, as an OCF agent would in its metadata.
+/// Builds OCF metadata from a script's header comments.
 pub(crate) fn metadata(executable: &Path, agent: &AgentName) -> String {
     let text =
         fs::read(executable).map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).unwrap_or_default();

@@ -1,8 +1,8 @@
-//! Shell: finding, describing and running agents: OCF resource agents, fence agents in the protocol of fence-agents, and
-//! cluster-glue's `external/*`; `meatware` and `null` are built in.
+//! Shell: finds and runs agents, and reads their metadata. Supports OCF resource agents, fence agents with the protocol of
+//! fence-agents, and cluster-glue's `external/*` plugins. `meatware` and `null` are built in.
 //!
-//! [`AgentPaths`] finds agents, [`Invocation`] and [`FenceInvocation`] say what to run, [`Agents::start`] and
-//! [`Agents::start_fence`] start it, and [`RunningAgent::end`] gives the [`Outcome`].
+//! [`AgentPaths`] finds an agent. [`Invocation`] and [`FenceInvocation`] describe a call, [`Agents::start`] and
+//! [`Agents::start_fence`] start it, and [`RunningAgent::end`] returns the [`Outcome`].
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 mod capture;

@@ -1,4 +1,4 @@
-//! What agents say about themselves.
+//! Reads the metadata of agents.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,44 +16,36 @@ use crate::outcome::{OcfExitCode, OpStatus, Outcome};
 use crate::run::{Agents, NotStarted, RunningAgent, spawn};
 use crate::systemd;
 
-/// The longest metadata, in bytes.
 pub const METADATA_LENGTH_LIMIT_BYTES: usize = 1024 * 1024;
-/// How long an agent may take to describe itself.
 const METADATA_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Why there is no metadata.
+/// Error in reading an agent's metadata.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MetadataError {
     /// The agent could not be run, or failed.
     #[error("{agent} gives no metadata: {reason}")]
     Failed {
-        /// The agent.
         agent: AgentName,
-        /// Its exit code and words, or ours.
+        /// The agent's exit reason or exit code, or Hafen's own error message.
         reason: String,
     },
-    /// Longer than [`METADATA_LENGTH_LIMIT_BYTES`].
+    /// The metadata exceeds [`METADATA_LENGTH_LIMIT_BYTES`].
     #[error("the metadata of {0} is longer than {METADATA_LENGTH_LIMIT_BYTES} bytes")]
     TooLong(AgentName),
-    /// Not what OCF says that it is.
+    /// The output is not valid OCF metadata.
     #[error("the metadata of {agent} cannot be read: {source}")]
-    Unreadable {
-        /// The agent.
-        agent: AgentName,
-        /// Where and what.
-        source: ParseError,
-    },
+    Unreadable { agent: AgentName, source: ParseError },
 }
 
 impl Agents {
-    /// What an agent says about itself. Must be called in a tokio runtime.
+    /// Returns an agent's parsed metadata. Must be called in a tokio runtime.
     pub async fn describe(&self, agent: &AgentName) -> Result<AgentMetadata, MetadataError> {
         let text = self.metadata(agent).await?;
         AgentMetadata::parse(&text)
             .map_err(|source| MetadataError::Unreadable { agent: agent.clone(), source })
     }
 
-    /// The XML by which an agent describes itself. Must be called in a tokio runtime.
+    /// Returns an agent's metadata as XML. Must be called in a tokio runtime.
     pub async fn metadata(&self, agent: &AgentName) -> Result<String, MetadataError> {
         let outcome = match self.start_metadata(agent) {
             Ok(running) => running.end().await,
@@ -62,8 +54,8 @@ impl Agents {
         metadata_of(agent, outcome)
     }
 
-    /// Starts the agent's `meta-data` (of an init script it is read off, without a process), or `metadata` for a fence agent: see
-    /// [`metadata_of`] for its outcome.
+    /// Starts the agent's `meta-data` action, or `metadata` for a fence agent. Pass the outcome to [`metadata_of`]. An init
+    /// script needs no process: its metadata is in the outcome of the error.
     pub fn start_metadata(&self, agent: &AgentName) -> Result<RunningAgent, Box<NotStarted>> {
         if agent.class == AgentClass::Stonith {
             let fencing = FenceInvocation {
@@ -104,7 +96,7 @@ impl Agents {
     }
 }
 
-/// The XML in the outcome of [`Agents::start_metadata`].
+/// Extracts the XML from the outcome of [`Agents::start_metadata`].
 pub fn metadata_of(agent: &AgentName, outcome: Outcome) -> Result<String, MetadataError> {
     match outcome.is_ok() {
         true if outcome.stdout_truncated => Err(MetadataError::TooLong(agent.clone())),

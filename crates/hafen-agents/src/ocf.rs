@@ -1,4 +1,4 @@
-//! How OCF resource agents are called: the action as the only argument, everything else in the environment.
+//! Calls OCF resource agents. They get the action as their only argument, and everything else in the environment.
 
 use std::collections::BTreeMap;
 use std::os::unix::process::CommandExt;
@@ -12,37 +12,36 @@ use crate::name::{AgentClass, AgentName};
 use crate::outcome::{OcfExitCode, OpStatus, Outcome};
 use crate::run::NotStarted;
 
-/// An action of a resource's agent.
+/// A call of a resource agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Invocation {
-    /// The agent. One of class `stonith` does its `monitor` for `start` and `monitor`, and nothing for `stop`.
+    /// An agent of class `stonith` runs its `monitor` for `start` and `monitor`, and nothing for `stop`.
     pub agent: AgentName,
-    /// The resource's id.
+    /// The resource's ID.
     pub resource: String,
-    /// The action.
+    /// The action, such as `start`.
     pub task: String,
     /// The resource's parameters: `OCF_RESKEY_NAME`.
     pub parameters: BTreeMap<String, String>,
     /// Meta attributes without the prefix `CRM_meta_`: `OCF_RESKEY_CRM_meta_NAME`, with `-` as `_`.
     pub meta: BTreeMap<String, String>,
-    /// How long it may take.
     pub timeout: Duration,
 }
 
 /// The folders in which agents find system tools.
 pub const TOOL_PATH: &str = "/sbin:/bin:/usr/sbin:/usr/bin:/usr/local/sbin:/usr/local/bin";
-/// The operation's setting that is handed on under its own name.
+/// The operation parameter that is exported under its own name, without `OCF_RESKEY_`.
 const CHECK_LEVEL: &str = "OCF_CHECK_LEVEL";
-/// Where agents keep their state.
+/// Folder of the agents' state files (`HA_RSCTMP`).
 pub const STATE_FOLDER: &str = "/run/resource-agents";
 
-/// The version of the OCF resource agent API that callers keep to.
+/// The version of the OCF resource agent API that Hafen implements: major and minor.
 const OCF_RA_VERSION: (&str, &str) = ("1", "1");
 
-/// A command with an environment of its own, in which nothing of this process's shows.
+/// Builds a command with a minimal environment that inherits nothing from this process.
 pub(crate) fn bare_command(executable: &Path) -> Command {
     let mut command = Command::new(executable);
-    // The agents of Redis, Galera and RabbitMQ give Bash's syntax to `$SHELL`.
+    // The agents of Redis, Galera and RabbitMQ pass Bash syntax to `$SHELL`.
     let shell = if Path::new("/bin/bash").exists() { "/bin/bash" } else { "/bin/sh" };
     command.env_clear().current_dir("/").stdin(Stdio::null());
     command.env("PATH", TOOL_PATH).env("LC_ALL", "C").env("HOME", "/root").env("SHELL", shell);
@@ -58,7 +57,7 @@ pub(crate) fn command(executable: &Path, ocf_root: &Path, invocation: &Invocatio
     }
     command.arg(task);
     for (name, value) in parameters.iter().filter(|(name, _)| is_variable(name)) {
-        // How deep a monitor looks is no parameter of the resource: OCF has a variable of its own for it.
+        // The depth of a monitor is not a resource parameter: OCF has a separate variable for it.
         let variable = if name == CHECK_LEVEL { name.clone() } else { format!("OCF_RESKEY_{name}") };
         command.env(variable, without_nul(value));
     }
@@ -86,7 +85,7 @@ pub(crate) fn command(executable: &Path, ocf_root: &Path, invocation: &Invocatio
     command
 }
 
-/// Ends a probe for a container where its runtime is not installed. The agent takes that for a container that has failed.
+/// Ends a container's probe with "not installed" if the runtime is missing. The agent would report a failed container instead.
 pub(crate) fn has_runtime(invocation: &Invocation) -> Result<(), Box<NotStarted>> {
     let AgentName { provider, kind, .. } = &invocation.agent;
     let is_probe = invocation.task == "monitor"

@@ -1,4 +1,4 @@
-//! Where agents are.
+//! Finds and lists the installed agents.
 
 use std::fs;
 use std::io;
@@ -13,10 +13,10 @@ use crate::outcome::{OcfExitCode, OpStatus, Outcome};
 use crate::secrets::SECRETS_FOLDER;
 use crate::systemd;
 
-/// The folders in which agents are looked for.
+/// Search paths of agents.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AgentPaths {
-    /// `OCF_ROOT`: its `resource.d/PROVIDER/TYPE` are agents, and agents find their libraries in it.
+    /// `OCF_ROOT`. It holds the agents, as `resource.d/PROVIDER/TYPE`, and their libraries.
     pub ocf_root: PathBuf,
     /// Further folders of `PROVIDER/TYPE`, searched before those of `ocf_root`.
     pub ocf_extra: Vec<PathBuf>,
@@ -28,11 +28,11 @@ pub struct AgentPaths {
     pub init: Vec<PathBuf>,
     /// Folders of class `heartbeat`, searched before those of init scripts.
     pub heartbeat: Vec<PathBuf>,
-    /// Where the values of secret parameters are (`cibsecret`).
+    /// Folder with the values of secret parameters (`cibsecret`).
     pub secrets: PathBuf,
-    /// The executable of hafen, which speaks to systemd.
+    /// The `hafen` executable, which serves as the agent for systemd units and remote calls.
     pub hafen: PathBuf,
-    /// Where fencings wait for a human (`meatware`).
+    /// Folder of the FIFOs of `meatware`.
     pub meatware: PathBuf,
 }
 
@@ -52,32 +52,30 @@ impl Default for AgentPaths {
     }
 }
 
-/// Why an agent cannot be run.
+/// Error of [`AgentPaths::find`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FindError {
-    /// It is in none of the folders.
+    /// The agent is in none of the folders.
     #[error("{agent} is not installed: it is in none of {searched}")]
     NotInstalled {
-        /// The agent.
         agent: AgentName,
-        /// The folders, with commas.
+        /// The folders, separated by commas.
         searched: String,
     },
-    /// A plugin of cluster-glue for which there is another agent.
+    /// The agent is one of cluster-glue's plugins in C. The text suggests a replacement, if there is one.
     #[error("{0}")]
     Replaced(String),
-    /// A plugin that others may write is not run, as cluster-glue does it.
+    /// The plugin is writable by its group or by others. cluster-glue refuses to run such a plugin too.
     #[error("{} can be written by its group or by others: chmod go-w it", .0.display())]
     Writable(PathBuf),
-    /// A file of its name is there and cannot be executed.
+    /// The file exists, but is not executable.
     #[error("{} is not an executable file", .0.display())]
     NotExecutable(PathBuf),
     /// The folder cannot be searched.
     #[error("cannot look at {}: {message}", .path.display())]
     Unreadable {
-        /// The file that was looked for.
         path: PathBuf,
-        /// The system's words.
+        /// The error message of the operating system.
         message: String,
     },
 }
@@ -97,7 +95,8 @@ impl FindError {
 }
 
 impl AgentPaths {
-    /// The folders for an agent of this class; a type of class `stonith` may be in a folder of its own.
+    /// Returns the search path for a class. `kind` matters only for class `stonith`, whose `external/*` plugins have their own
+    /// folders.
     fn folders(&self, class: AgentClass, kind: &str) -> Vec<PathBuf> {
         match class {
             AgentClass::Stonith if kind.starts_with(EXTERNAL_PREFIX) => self.external.clone(),
@@ -141,7 +140,7 @@ impl AgentPaths {
         Err(FindError::NotInstalled { agent: agent.clone(), searched })
     }
 
-    /// All agents of a class, sorted. Folders that are missing are empty.
+    /// Lists all agents of a class, sorted. A missing folder counts as empty.
     pub fn list(&self, class: AgentClass) -> io::Result<Vec<AgentName>> {
         if class == AgentClass::Systemd {
             return systemd::list(self);

@@ -1,4 +1,5 @@
-//! Running agents: process groups, time limits, captured output.
+//! Runs agents, each in its own process group, and captures their output. A timeout kills the whole group. Otherwise a child of
+//! the agent could still act on the resource after the operation was reported as failed.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -25,39 +26,38 @@ use crate::paths::AgentPaths;
 use crate::secrets::{self, Secrets};
 use crate::systemd;
 
-/// How much of an agent's standard output is kept, in bytes. Of metadata more: see `METADATA_LENGTH_LIMIT_BYTES`.
+/// Limit of an agent's captured standard output. Metadata has a higher one: `METADATA_LENGTH_LIMIT_BYTES`.
 pub const STDOUT_LIMIT_BYTES: usize = 32 * 1024;
-/// How much of an agent's standard error is kept, in bytes: a quarter from its beginning, the rest from its end.
+/// Limit of an agent's captured standard error. A quarter comes from the beginning, the rest from the end.
 pub const STDERR_LIMIT_BYTES: usize = 16 * 1024;
-/// How long an agent that has used up its time may take to end after SIGTERM, before SIGKILL.
+/// Time between SIGTERM and SIGKILL for an agent that has timed out.
 pub const TERMINATE_GRACE: Duration = Duration::from_secs(2);
-/// How long the kernel may take to end an agent after SIGKILL, before the outcome is reported without its end.
+/// Time to wait for an agent to exit after SIGKILL. Then the outcome is reported anyway.
 pub const KILL_WAIT: Duration = Duration::from_secs(5);
 
-/// Agents, and how they are run.
+/// Finds and starts agents.
 #[derive(Clone, Debug, Default)]
 pub struct Agents {
-    /// Where they are.
     pub paths: AgentPaths,
-    /// Variables that every agent gets besides those of its class.
+    /// Extra environment variables for all agents except fence agents.
     pub environment: BTreeMap<String, String>,
 }
 
-/// Where an agent announces its process before it begins.
+/// The file to which an agent's process appends a record of itself before it executes the agent.
 #[derive(Clone, Debug)]
 pub struct AnnounceTo {
-    /// The file, opened to append.
+    /// Must be opened for appending.
     pub file: Arc<OwnedFd>,
-    /// The record around the numbers.
+    /// The record's text around the numbers that identify the process.
     pub record: Announcement,
 }
 
-/// Why an agent does not run.
+/// Result of a call that started no process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NotStarted {
-    /// What follows for its operation: an error, or (of class `stonith`) success without a process.
+    /// The operation's outcome: an error, or success for an action that needs no process.
     pub outcome: Outcome,
-    /// Whether it was not started because its process could not announce itself.
+    /// Whether the process could not write its [`AnnounceTo`] record, because the disk is full or broken.
     pub could_not_announce: bool,
 }
 
@@ -76,15 +76,15 @@ pub struct RunningAgent {
     class: AgentClass,
     started: Instant,
     timeout: Duration,
-    /// How the exit status is read, where it is not OCF's.
+    /// Maps the exit status of an agent that does not use OCF's codes.
     reading: Option<init::Reading>,
-    /// What is to be told beside the agent's own words.
+    /// A note for the user, put before the agent's standard error.
     note: Option<String>,
-    /// What is to be told by nobody.
+    /// The values to mask in the agent's output.
     secrets: Secrets,
 }
 
-/// Who does it.
+/// The process that performs the action, or the wait for the operator (`meatware`).
 #[derive(Debug)]
 enum Work {
     Process { child: Child, handle: AsyncPidFd },
@@ -103,7 +103,7 @@ impl Agents {
         let mut invocation = invocation.clone();
         let secrets = secrets::prepare(
             &self.paths.secrets,
-            // On a remote node it is `RESOURCE@NODE` here.
+            // The name of a resource on a remote node is `RESOURCE@NODE` here.
             invocation.resource.split('@').next().unwrap_or_default(),
             &mut invocation.parameters,
             invocation.task == "stop",
@@ -152,7 +152,7 @@ impl Agents {
         }
     }
 
-    /// Starts an action of a configured fence device, as [`Agents::start_fence`] does; its secrets are kept.
+    /// Like [`Agents::start_fence`], for a configured device: loads its secrets from files, and masks them in the output.
     pub fn start_device(
         &self,
         device: &str,
@@ -227,7 +227,7 @@ impl Agents {
 fn cannot_start(agent: &AgentName, error: &io::Error) -> Outcome {
     let reason = format!("cannot start {agent}: {error}");
     match error.kind() {
-        // The file was there a moment ago: its interpreter is missing.
+        // The file existed a moment ago, so its interpreter is missing.
         io::ErrorKind::NotFound => {
             Outcome::not_run(OcfExitCode::NOT_INSTALLED, OpStatus::NotInstalled, reason)
         }
@@ -238,7 +238,7 @@ fn cannot_start(agent: &AgentName, error: &io::Error) -> Outcome {
     }
 }
 
-/// Errors that writing gives and that starting a program does not.
+/// Whether the error comes from writing to a full or broken disk. Executing a program does not cause these errors.
 fn is_of_a_full_or_broken_disk(error: &io::Error) -> bool {
     use io::ErrorKind as Kind;
     let known = matches!(
@@ -248,7 +248,7 @@ fn is_of_a_full_or_broken_disk(error: &io::Error) -> bool {
     known || error.raw_os_error() == Some(rustix::io::Errno::IO.raw_os_error())
 }
 
-/// Starts the command. `stdout_limit` in bytes.
+/// Starts the command. `stdout_limit` is in bytes.
 pub(crate) fn spawn(
     mut command: Command,
     agent: &AgentName,
@@ -293,7 +293,7 @@ pub(crate) fn spawn(
             })
         }
         Err(error) => {
-            // Out of descriptors: a process that cannot be watched must not go on.
+            // Out of file descriptors. A process that cannot be monitored must not keep running.
             let _ = hafen_sys::kill_group(child.id(), Signal::KILL);
             let _ = child.wait();
             Err(cannot_start(agent, &error).into())
@@ -301,14 +301,14 @@ pub(crate) fn spawn(
     }
 }
 
-/// What ended first.
+/// Result of waiting for an agent.
 enum Waited {
     Ended,
     TimedOut,
 }
 
 impl RunningAgent {
-    /// The id of the agent's process and of its process group; none where a human is waited for.
+    /// The ID of the agent's process and process group. `None` for a manual fencing.
     pub fn pid(&self) -> Option<u32> {
         match &self.work {
             Work::Process { child, .. } => Some(child.id()),
@@ -316,9 +316,9 @@ impl RunningAgent {
         }
     }
 
-    /// Waits for the agent's end, at most for its time: then its whole process group gets SIGTERM, and SIGKILL after
-    /// [`TERMINATE_GRACE`]. Processes that it put into other groups or sessions live on, and so do those in its group when
-    /// it ended by itself: they are what it was to start.
+    /// Waits for the agent to exit. On a timeout, its process group gets SIGTERM, and SIGKILL after [`TERMINATE_GRACE`].
+    /// Processes in other groups or sessions survive. So do those in its group if it exits by itself: they are the service that
+    /// it started.
     pub async fn end(mut self) -> Outcome {
         let secrets = std::mem::take(&mut self.secrets);
         let outcome = self.end_unmasked().await;
@@ -378,7 +378,7 @@ impl RunningAgent {
         }
     }
 
-    /// Ends the whole process group. The leader is taken last: as long as it is a zombie, nobody else can get its id.
+    /// Kills the process group. The leader is reaped last, because its ID cannot be reused while it is a zombie.
     async fn kill(&mut self) {
         let Some(group) = self.pid() else { return };
         let _ = hafen_sys::kill_group(group, Signal::TERM);
@@ -438,16 +438,16 @@ impl RunningAgent {
     }
 }
 
-/// The reading end of a pipe that an agent, or what it leaves behind, writes to.
+/// The read end of a pipe from an agent, or from a process that it left behind.
 #[derive(Debug)]
 struct Stream {
     pipe: Option<pipe::Receiver>,
     capture: Capture,
 }
 
-/// How much is read at once, in bytes.
+/// Size of one read, in bytes.
 const READ_LENGTH: usize = 4096;
-/// How much is still read after the agent's end, in bytes: a pipe's content, and not what a left process goes on to write.
+/// Limit of what is read after the agent has exited. It covers a full pipe, but not a leftover process that keeps writing.
 const DRAIN_LIMIT_BYTES: usize = 128 * 1024;
 
 impl Stream {
@@ -468,7 +468,7 @@ impl Stream {
         self.take();
     }
 
-    /// Takes what is there, at most [`READ_LENGTH`]. How many bytes, 0 when nothing is there now or ever.
+    /// Reads at most [`READ_LENGTH`] bytes without blocking. Returns their number: 0 if the pipe is empty or closed.
     fn take(&mut self) -> usize {
         let mut buffer = [0; READ_LENGTH];
         let Some(pipe) = &self.pipe else { return 0 };

@@ -1,5 +1,5 @@
-//! Parameters that not everybody may see: how their values stay out of what is told and kept, and those that
-//! lie in files of the host (`cibsecret`) instead of in the CIB.
+//! Secret parameters. Masks their values in agent output, and loads those that are stored in files on the host (`cibsecret`)
+//! instead of in the CIB.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,18 +13,19 @@ use crate::run::NotStarted;
 
 /// The files of `cibsecret`: a folder for each resource, a file for each parameter, and its MD5 beside it (`.sign`).
 pub const SECRETS_FOLDER: &str = "/var/lib/pacemaker/lrm/secrets";
-/// Shorter values are not looked for in texts: they would be found everywhere.
+/// Shorter values are not masked, because they would match everywhere.
 const LENGTH_MINIMUM: usize = 3;
 
-/// The values that are to stay out of what is told.
+/// The values to mask.
 #[derive(Clone, Debug, Default)]
 pub struct Secrets {
-    /// The longest first: one may be a part of another.
+    /// Sorted longest first, because one value may contain another.
     values: Vec<String>,
 }
 
 impl Secrets {
-    /// The secrets among the parameters of one call, as the agent gets them; of what was in files all.
+    /// Collects the secrets among the parameters that an agent gets: those with a secret's name, and all that came from files
+    /// (`hidden`).
     #[must_use]
     pub fn of(parameters: &BTreeMap<String, String>, hidden: &BTreeMap<String, String>) -> Self {
         let named = parameters.iter().filter(|(name, _)| is_secret(name) || hidden.contains_key(*name));
@@ -39,25 +40,26 @@ impl Secrets {
         Self { values }
     }
 
-    /// These values, however their parameters are called.
+    /// Treats all `values` as secrets, whatever the names of their parameters.
     #[must_use]
     pub fn from_values(values: impl IntoIterator<Item = String>) -> Self {
         let all = (0..).zip(values).map(|(at, value): (usize, String)| (at.to_string(), value)).collect();
         Self::of(&all, &all)
     }
 
-    /// A text without them.
+    /// Returns `text` with the secrets masked.
     #[must_use]
     pub fn mask(&self, text: &str) -> String {
         self.values.iter().fold(text.to_owned(), |text, value| text.replace(value.as_str(), MASK))
     }
 }
 
-/// Puts the values of files of the host in the place of the words that point there. Gives those parameters as they were.
+/// Replaces each `lrm://` placeholder with the value from the host's file. Returns the replaced parameters with their
+/// placeholders.
 ///
 /// # Errors
 ///
-/// The first parameter whose file is missing or is not what its MD5 says. The others are there nevertheless.
+/// Names the first parameter whose file is missing or does not match its MD5. The others are still replaced.
 pub fn reveal(
     folder: &Path,
     resource: &str,
@@ -74,8 +76,8 @@ pub fn reveal(
     failed.map_or(Ok(hidden), Err)
 }
 
-/// Gives an agent the secrets that lie in files of this host, and says what is to stay out of what it tells. What is to be
-/// stopped is stopped without them, too.
+/// Loads the secrets from this host's files into `parameters`, and returns the values to mask in the agent's output. A stop runs
+/// even if a secret cannot be loaded.
 pub(crate) fn prepare(
     folder: &Path,
     resource: &str,

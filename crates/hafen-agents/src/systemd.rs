@@ -1,5 +1,5 @@
-//! Units of systemd: a mode of hafen's own executable speaks to systemd over D-Bus, as a process like any other agent, so that it is
-//! announced, timed and ended like them.
+//! Runs actions on systemd units. A mode of the `hafen` executable calls systemd over D-Bus. It runs as a separate process, so it
+//! is journalled, timed and killed like any agent.
 
 use std::io;
 use std::os::unix::process::CommandExt;
@@ -19,18 +19,18 @@ pub(crate) fn command(paths: &AgentPaths, agent: &AgentName, action: &str) -> Co
 
 fn bare(hafen: &Path, action: &str) -> Command {
     let mut command = bare_command(hafen);
-    // Which mode is meant, its name says first: this process may be one of the tools.
+    // The executable selects its mode by `argv[0]` first, and this process may run under the name of one of the tools.
     command.arg0("hafen").args(["ocf", "systemd", action]);
     command
 }
 
-/// Which unit is meant by class `service`: one is, where there is no init script of its name.
+/// Returns the systemd unit for an agent of class `service` that has no init script. `None` for all other agents.
 pub(crate) fn instead(paths: &AgentPaths, agent: &AgentName) -> Option<AgentName> {
     let is_unit = agent.class == AgentClass::Service && paths.find(agent).is_err();
     is_unit.then(|| AgentName { class: AgentClass::Systemd, ..agent.clone() })
 }
 
-/// All units that can be resources; none where no systemd answers.
+/// Lists the units that can be resources. Empty if systemd does not reply.
 pub(crate) fn list(paths: &AgentPaths) -> io::Result<Vec<AgentName>> {
     let output = bare(&paths.hafen, "list").stderr(Stdio::null()).output()?;
     let names = String::from_utf8_lossy(&output.stdout);

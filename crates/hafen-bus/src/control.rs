@@ -1,4 +1,4 @@
-//! What people and tests ask of the lab's hub: JSON, a line each, on its control socket.
+//! The control protocol of the lab's hub, for users and tests: one line of JSON for each request and reply on its control socket.
 
 use std::collections::BTreeSet;
 use std::io::{self, BufRead, BufReader, Write};
@@ -9,101 +9,79 @@ use std::time::Duration;
 use hafen_protocol::{HostId, Incarnation};
 use serde::{Deserialize, Serialize};
 
-/// No line on the control socket is longer.
 pub const LINE_BYTES_MAXIMUM: usize = 64 << 10;
 
-/// How long a caller waits for the hub.
+/// Timeout for the hub's reply.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A request.
+/// A request to the hub.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "command")]
 pub enum Control {
-    /// Hosts, rings, cut links.
+    /// Requests the hosts, rings and cut links.
     Status,
     /// Cuts a host off from one other host, or from all.
     Cut {
-        /// The host.
         host: HostId,
-        /// The other end of the link; all links if none is named.
+        /// The other end of the link. `None` means all links of the host.
         other: Option<HostId>,
     },
-    /// Heals links: one, all of a host, or all.
+    /// Restores one link, all links of a host, or all links.
     Heal {
-        /// The host; all hosts if none is named.
+        /// `None` means all hosts.
         host: Option<HostId>,
-        /// The other end of the link; all links of the host if none is named.
+        /// The other end of the link. `None` means all links of the host.
         other: Option<HostId>,
     },
-    /// Only hosts of the same part reach each other.
+    /// Splits the network, so that hosts reach only those in the same part.
     Partition {
-        /// Who is with whom; a host that is named nowhere is alone.
+        /// The hosts of each part. A host that is in no part is isolated.
         parts: Vec<BTreeSet<HostId>>,
     },
-    /// The power of a host is cut: it leaves the ring, and its connections are ended. A host that still runs comes
-    /// back with its next ring connection.
-    HostDown {
-        /// The host.
-        host: HostId,
-    },
-    /// Sets how long the loss of a host or link takes to be noticed.
-    Detection {
-        /// The shortest, in milliseconds.
-        minimum_ms: u64,
-        /// The longest, in milliseconds.
-        maximum_ms: u64,
-    },
+    /// Reports that a host has lost power: it leaves the ring, and its connections are closed. A host that is still running
+    /// rejoins with its next ring connection.
+    HostDown { host: HostId },
+    /// Sets the time that it takes to detect the loss of a host or link.
+    Detection { minimum_ms: u64, maximum_ms: u64 },
 }
 
-/// An answer.
+/// A reply of the hub.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "reply")]
 pub enum ControlReply {
-    /// Done.
     Done,
-    /// Refused, and why.
-    Failed {
-        /// What was wrong.
-        message: String,
-    },
-    /// Hosts, rings, cut links.
+    Failed { message: String },
     Status(HubStatus),
 }
 
-/// How the hub sees its cluster.
+/// The hub's view of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct HubStatus {
     /// The seed of the sequencer.
     pub seed: u64,
-    /// The configured hosts.
     pub configured: BTreeSet<HostId>,
     /// The hosts with a ring connection.
     pub up: BTreeSet<HostId>,
     /// The daemons with a connection.
     pub daemons: Vec<(HostId, Incarnation)>,
-    /// The rings.
     pub rings: Vec<RingStatus>,
-    /// The cut links.
     pub cuts: Vec<(HostId, HostId)>,
 }
 
-/// A ring.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RingStatus {
-    /// Its sequence.
     pub sequence: u64,
     /// The host that formed it.
     pub representative: HostId,
-    /// The hosts that are in it now.
+    /// Its current hosts.
     pub hosts: BTreeSet<HostId>,
-    /// Whether it has quorum.
     pub quorate: bool,
 }
 
-/// Asks the hub, and waits for its answer.
+/// Sends a request to the hub, and waits for the reply.
 ///
 /// # Errors
-/// When the hub cannot be reached, does not answer within five seconds, or answers what is none.
+/// If the hub is unreachable, does not reply within five seconds, or sends an invalid reply.
 pub fn request(socket: &Path, control: &Control) -> io::Result<ControlReply> {
     let mut stream = UnixStream::connect(socket)?;
     stream.set_read_timeout(Some(ANSWER_TIMEOUT))?;

@@ -1,8 +1,9 @@
-//! Shell: engines of the bus, which give a daemon its views, its ordered messages and its quorum.
+//! Shell: the implementations ("engines") of the bus, which gives a daemon its views, ordered messages and quorum.
 //!
-//! The contract is `hafen_protocol`'s; each engine passes its conformance tests. `local` talks to the lab's hub, which
-//! is the seeded sequencer behind a Unix socket; `corosync` (a cargo feature) is for real hosts. An engine runs as a
-//! task beside the daemon's loop and is joined to it by two bounded queues.
+//! `hafen_protocol` defines the contract, and each engine passes its conformance tests. The members' replicated state stays
+//! identical only if that contract holds. `local` connects to the lab's hub, which is the seeded sequencer behind a Unix socket.
+//! `corosync` (a cargo feature) is for real hosts. An engine runs as a separate task, connected to the daemon's loop by two
+//! bounded queues.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 pub mod control;
@@ -20,39 +21,35 @@ use hafen_protocol::{Delivery, MemberId, Transmission};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
-/// Transmissions that wait for the engine; each holds at most 1 MiB.
+/// Capacity of the queue from the daemon to the engine. Each transmission holds at most 1 MiB.
 pub const OUTGOING_MAXIMUM: usize = 128;
 
-/// Deliveries that wait for the daemon; each holds at most 1 MiB. An engine that finds the queue full stops reading.
+/// Capacity of the queue from the engine to the daemon. Each delivery holds at most 1 MiB. The engine stops reading while the
+/// queue is full.
 pub const DELIVERIES_MAXIMUM: usize = 128;
 
-/// Which engine, and what it needs.
+/// Selects and configures an engine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum EngineSettings {
     /// The lab's hub.
-    Local {
-        /// The hub's socket.
-        socket: PathBuf,
-    },
+    Local { socket: PathBuf },
 }
 
 /// The daemon's end of the bus.
 #[derive(Debug)]
 pub struct Bus {
-    /// Where transmissions go in.
     pub sender: BusSender,
-    /// Where deliveries come out.
     pub receiver: BusReceiver,
 }
 
-/// Takes transmissions.
+/// The sending half of the bus.
 #[derive(Debug, Clone)]
 pub struct BusSender {
     queue: mpsc::Sender<Transmission>,
 }
 
-/// Gives deliveries. The engine ends when this is dropped.
+/// The receiving half of the bus. Dropping it stops the engine.
 #[derive(Debug)]
 pub struct BusReceiver {
     queue: mpsc::Receiver<Delivery>,
@@ -62,7 +59,7 @@ pub struct BusReceiver {
 /// The engine's queue is full, or the engine has ended.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BusError {
-    /// Send again later: here is the transmission.
+    /// The queue is full. Holds the transmission, for a later retry.
     #[error("{OUTGOING_MAXIMUM} transmissions wait for the bus already")]
     Full(Transmission),
     /// This member has left the group.
@@ -71,8 +68,8 @@ pub enum BusError {
 }
 
 impl Bus {
-    /// Starts an engine for this run of the daemon, as a task of the current tokio runtime. It joins the group at
-    /// once; when its substrate is lost it delivers `Delivery::Lost` and tries again, without end.
+    /// Starts an engine for this run of the daemon, as a task of the current tokio runtime. It joins the group at once. If it
+    /// loses its connection, it delivers `Delivery::Lost` and retries for ever.
     pub fn open(settings: EngineSettings, member: MemberId) -> Bus {
         let (outgoing, transmissions) = mpsc::channel(OUTGOING_MAXIMUM);
         let (deliveries, incoming) = mpsc::channel(DELIVERIES_MAXIMUM);
@@ -84,12 +81,11 @@ impl Bus {
         Bus { sender: BusSender { queue: outgoing }, receiver: BusReceiver { queue: incoming, engine } }
     }
 
-    /// Starts the engine `corosync` for this run of the daemon, as a thread and tasks of the current tokio runtime. It
-    /// joins the group as soon as this host's Corosync lets it; while that is not so it says why by `Delivery::Lost`,
-    /// and tries again, without end.
+    /// Starts the `corosync` engine for this run of the daemon, as a thread and tasks of the current tokio runtime. It joins the
+    /// group as soon as this host's Corosync allows. Until then it reports the reason as `Delivery::Lost`, and retries for ever.
     ///
     /// # Errors
-    /// When the thread cannot be started.
+    /// If the thread cannot be started.
     #[cfg(feature = "corosync")]
     pub fn open_corosync(
         settings: &corosync::CorosyncSettings,
@@ -104,19 +100,18 @@ impl Bus {
 }
 
 impl BusSender {
-    /// Hands a transmission to the engine, and waits while its queue is full. What is sent while no view is known is
-    /// dropped.
+    /// Queues a transmission, and waits while the queue is full. The engine drops transmissions while there is no view.
     ///
     /// # Errors
-    /// When the engine has ended.
+    /// If the engine has ended.
     pub async fn send(&self, transmission: Transmission) -> Result<(), BusError> {
         self.queue.send(transmission).await.map_err(|_| BusError::Ended)
     }
 
-    /// Hands a transmission to the engine, or gives it back when its queue is full.
+    /// Queues a transmission without waiting.
     ///
     /// # Errors
-    /// When the queue is full or the engine has ended.
+    /// If the engine has ended, or if the queue is full. In that case the error holds the transmission.
     pub fn try_send(&self, transmission: Transmission) -> Result<(), BusError> {
         self.queue.try_send(transmission).map_err(|error| match error {
             mpsc::error::TrySendError::Full(transmission) => BusError::Full(transmission),
@@ -126,12 +121,12 @@ impl BusSender {
 }
 
 impl BusReceiver {
-    /// The next delivery; `None` after this member has left. Dropping the future loses nothing.
+    /// Waits for the next delivery. `None` after this member has left. Cancel safe.
     pub async fn receive(&mut self) -> Option<Delivery> {
         self.queue.recv().await
     }
 
-    /// The next delivery, if one waits already.
+    /// Returns the next delivery if one is queued.
     pub fn try_receive(&mut self) -> Option<Delivery> {
         self.queue.try_recv().ok()
     }

@@ -1,4 +1,4 @@
-//! The engine `local`: a daemon's connection to the lab's hub.
+//! The `local` engine: a daemon's connection to the lab's hub.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -12,13 +12,12 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::wire::{FromHub, ToHub, WireError, read_frame};
 
-/// The first wait before the hub is tried again; it doubles up to `BACKOFF_MAXIMUM`.
+/// First delay before reconnecting to the hub. It doubles up to `BACKOFF_MAXIMUM`.
 const BACKOFF_MINIMUM: Duration = Duration::from_millis(20);
 
-/// The longest wait before the hub is tried again.
 const BACKOFF_MAXIMUM: Duration = Duration::from_millis(500);
 
-/// How much of the socket is read at once.
+/// Size of the read buffer.
 const READ_BYTES: usize = 64 << 10;
 
 /// Runs as a task, until the member has left or the daemon drops its end.
@@ -29,11 +28,11 @@ pub(crate) struct LocalEngine {
     deliveries: mpsc::Sender<Delivery>,
 }
 
-/// Why a connection ended.
+/// The reason why a connection ended.
 enum End {
     /// The member has left, or the daemon has dropped its end.
     Over,
-    /// The hub is lost; try again.
+    /// The connection to the hub is lost, and will be retried.
     Lost(String),
 }
 
@@ -47,7 +46,7 @@ impl LocalEngine {
         LocalEngine { socket, member, transmissions, deliveries }
     }
 
-    /// Connects again and again. A loss is reported once, not at every attempt.
+    /// Connects and reconnects. A loss is reported once for each reason, not on every attempt.
     pub(crate) async fn run(mut self) {
         let mut backoff = BACKOFF_MINIMUM;
         let mut reported = String::new();
@@ -72,7 +71,8 @@ impl LocalEngine {
         }
     }
 
-    /// Waits, and drops what is sent meanwhile: no view is known. False when the daemon is gone or leaves.
+    /// Waits for `time`, and drops transmissions meanwhile, since there is no view. Returns false if the daemon leaves or has
+    /// ended.
     async fn wait(&mut self, time: Duration) -> bool {
         let end = Instant::now() + time;
         loop {
@@ -98,8 +98,7 @@ impl LocalEngine {
         let reader = BufReader::with_capacity(READ_BYTES, read);
         let deliveries = self.deliveries.clone();
         let transmissions = &mut self.transmissions;
-        // The two directions are apart: a daemon that reads slowly must not keep its own messages back, nor the
-        // other way round.
+        // The two directions are independent: a daemon that reads slowly must still be able to send, and vice versa.
         tokio::select! {
             end = receive(reader, deliveries, joined) => end,
             end = transmit(write, transmissions) => end,
@@ -133,12 +132,12 @@ async fn receive(
     }
 }
 
-/// Sends until the daemon's end is dropped, or the connection fails. After a `Leave` it waits for the hub's answer.
+/// Sends until the daemon drops its end, leaves, or the connection fails. Never returns: the reading side ends the connection.
 async fn transmit(mut write: OwnedWriteHalf, transmissions: &mut mpsc::Receiver<Transmission>) -> End {
     while let Some(transmission) = transmissions.recv().await {
         let leave = transmission == Transmission::Leave;
         if write.write_all(&ToHub::Transmit(transmission).to_bytes()).await.is_err() {
-            // Why it ended is told by the reading side, which has what the hub said last.
+            // The reading side reports the reason, since it gets the hub's last frame.
             break;
         }
         if leave {

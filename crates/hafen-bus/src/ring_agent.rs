@@ -1,7 +1,7 @@
-//! A lab host's place in the ring: a connection to the hub that is open as long as the host runs.
+//! Keeps a lab host in the ring, by a connection to the hub that stays open while the host runs.
 //!
-//! A host whose daemon is dead is still in the ring, as it is where Corosync runs beside the daemon. So the host's
-//! first process holds this connection; when the power is cut, it ends, and the hub knows that the host is gone.
+//! With Corosync, a host stays in the ring when its daemon dies. To match that, the host's init process holds this connection. A
+//! power cut closes it, and the hub reports the host as gone.
 
 use std::convert::Infallible;
 use std::io::{self, Read, Write};
@@ -14,20 +14,20 @@ use hafen_protocol::HostId;
 
 use crate::wire::{FRAME_BYTES_MAXIMUM, FromHub, ToHub};
 
-/// The wait before a lost hub is tried again.
+/// Delay before reconnecting to the hub.
 const RETRY: Duration = Duration::from_millis(50);
 
-/// A host's place in the ring, until it is dropped.
+/// Keeps a host in the ring until it is dropped.
 #[derive(Debug)]
 pub struct RingAgent {
     stream: UnixStream,
 }
 
 impl RingAgent {
-    /// Puts the host into the ring; returns when the hub has accepted it.
+    /// Adds the host to the ring, and returns when the hub has accepted it.
     ///
     /// # Errors
-    /// When the hub cannot be reached, or refuses (its reason is in the error).
+    /// If the hub is unreachable or refuses. The error has the hub's reason.
     pub fn connect(socket: &Path, host: HostId) -> io::Result<RingAgent> {
         let mut stream = UnixStream::connect(socket)?;
         stream.write_all(&ToHub::Ring(host).to_bytes())?;
@@ -39,7 +39,7 @@ impl RingAgent {
         }
     }
 
-    /// Blocks until the hub ends the connection; says why.
+    /// Blocks until the hub closes the connection, and returns the reason.
     pub fn wait(mut self) -> String {
         match self.read() {
             Ok(FromHub::Refused(reason)) => reason,
@@ -61,7 +61,8 @@ impl RingAgent {
     }
 }
 
-/// Holds the host's place for ever, through deaths of the hub. Blocks: give it a thread of the host's first process.
+/// Keeps the host in the ring for ever, also across restarts of the hub. Blocks, so run it in a thread of the host's init
+/// process.
 pub fn hold(socket: &Path, host: HostId) -> Infallible {
     loop {
         if let Ok(agent) = RingAgent::connect(socket, host) {

@@ -1,4 +1,4 @@
-//! How streams to one member get from host to host: a trait, so that the engine need not know of certificates.
+//! The transport for streams between hosts. It is a trait, so that the engine need not deal with certificates.
 
 use std::fmt;
 use std::future::Future;
@@ -15,16 +15,16 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-/// Connections that wait for the engine; further ones wait in the kernel.
+/// Capacity of the queue of accepted connections. Further ones wait in the kernel.
 pub const ACCEPTED_MAXIMUM: usize = 16;
 
-/// How long a new connection may take to say who it is.
+/// Timeout for a new connection to identify its host.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Connections that have not said yet who they are.
+/// Limit of connections that have not identified their host yet.
 const GREETINGS_MAXIMUM: usize = 64;
 
-/// A connection in both directions.
+/// A bidirectional connection.
 pub trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for T {}
@@ -32,22 +32,22 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for T {}
 /// A connection to another host's engine.
 pub type BoxStream = Box<dyn ByteStream>;
 
-/// What `connect` gives.
+/// The future that [`StreamTransport::connect`] returns.
 pub type Connecting<'a> = Pin<Box<dyn Future<Output = io::Result<BoxStream>> + Send + 'a>>;
 
 /// Connects to the engines of other hosts.
 pub trait StreamTransport: Send + Sync + 'static {
-    /// Connects to the engine of a host at one of its addresses (a number or a name, without a port). When this
-    /// succeeds both ends know who the other is.
+    /// Connects to a host's engine at one of its addresses (an IP address or a name, without a port). On success, each end knows
+    /// the other's identity.
     fn connect<'a>(&'a self, host: HostId, address: &'a str) -> Connecting<'a>;
 }
 
-/// Both directions of a transport.
+/// The outgoing and incoming sides of a transport.
 pub struct Streams {
-    /// Makes connections.
+    /// Opens outgoing connections.
     pub transport: Arc<dyn StreamTransport>,
-    /// Connections that other hosts made, with the host that each was proven to come from. Once its sender is gone
-    /// nobody connects any more.
+    /// Incoming connections, each with the host that it was authenticated as. None are accepted after the channel's sender is
+    /// dropped.
     pub accepted: mpsc::Receiver<(HostId, BoxStream)>,
 }
 
@@ -57,7 +57,7 @@ impl fmt::Debug for Streams {
     }
 }
 
-/// A transport that proves nothing: each side believes what the other says. For tests, and for networks that only the
+/// A transport without authentication: it trusts the host ID that the peer sends. For tests, and for networks that only the
 /// cluster's hosts can reach.
 #[derive(Debug, Clone)]
 pub struct PlainTransport {
@@ -66,10 +66,10 @@ pub struct PlainTransport {
 }
 
 impl PlainTransport {
-    /// Listens at an address, and connects to the same port elsewhere. The task that listens ends with the streams.
+    /// Listens on an address, and connects to other hosts on the same port. Dropping the [`Streams`] stops the listener.
     ///
     /// # Errors
-    /// When the port cannot be bound.
+    /// If the port cannot be bound.
     pub async fn listen(own: HostId, address: IpAddr, port: u16) -> io::Result<Streams> {
         let listener = TcpListener::bind(SocketAddr::new(address, port)).await?;
         let port = listener.local_addr()?.port();

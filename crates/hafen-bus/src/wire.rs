@@ -1,57 +1,54 @@
-//! The bytes between a host and the lab's hub: a length, a kind, and the rest.
+//! The wire format between a host and the lab's hub. A frame has a length, a kind and a body.
 
 use hafen_protocol::view::MESSAGE_BYTES_MAXIMUM;
 use hafen_protocol::{Delivery, HostId, Incarnation, MemberId, RingId, Transmission};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-/// Both sides must speak this version.
+/// Both sides must use this version.
 pub const WIRE_VERSION: u8 = 1;
 
-/// No frame is longer, its length not counted.
+/// Size limit of a frame, without its length prefix.
 pub const FRAME_BYTES_MAXIMUM: usize = MESSAGE_BYTES_MAXIMUM + 64;
 
-/// What a host says to the hub.
+/// A frame from a host to the hub.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ToHub {
-    /// The first frame of a host's ring connection: the host is in the ring as long as it is open.
+    /// The first frame of a host's ring connection. The host is in the ring while that connection is open.
     Ring(HostId),
-    /// The first frame of a daemon's connection: it asks to join the group.
+    /// The first frame of a daemon's connection: a request to join the group.
     Process(MemberId),
-    /// The daemon sends.
     Transmit(Transmission),
 }
 
-/// What the hub says.
+/// A frame from the hub.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FromHub {
-    /// The first frame was understood.
+    /// The connection's first frame was accepted.
     Accepted,
-    /// To a daemon.
     Delivery(Delivery),
-    /// The connection ends because of this.
+    /// The hub closes the connection, for this reason.
     Refused(String),
-    /// The daemon has left as it asked to; the connection ends.
+    /// The daemon has left the group as requested. The hub closes the connection.
     Left,
 }
 
-/// What cannot be read.
+/// Error in reading or parsing a frame.
 #[derive(Debug, thiserror::Error)]
 pub enum WireError {
     /// The connection ended or failed.
     #[error("{0}")]
     Io(#[from] std::io::Error),
-    /// The length alone is wrong.
+    /// The length is 0 or above the limit.
     #[error("a frame of {0} bytes")]
     Length(usize),
-    /// No such kind, or too short for its kind.
+    /// The kind is unknown, or the body is invalid for it.
     #[error("an unreadable frame of kind {kind:#04x} and {bytes} bytes")]
     Garbage {
-        /// Its kind.
         kind: u8,
-        /// Its length without the kind.
+        /// Length of the body.
         bytes: usize,
     },
-    /// Another version.
+    /// The peer uses another protocol version.
     #[error("it speaks version {0} of the hub's protocol, this is {WIRE_VERSION}")]
     Version(u8),
 }
@@ -72,7 +69,7 @@ const LEFT: u8 = 0x26;
 const HOSTS: u8 = 0x27;
 
 impl ToHub {
-    /// The frame with its length.
+    /// Encodes the frame, with its length prefix.
     pub fn to_bytes(&self) -> Vec<u8> {
         match self {
             ToHub::Ring(host) => frame(RING, &[&[WIRE_VERSION], &host.0.to_be_bytes()]),
@@ -88,10 +85,7 @@ impl ToHub {
         }
     }
 
-    /// Reads a frame without its length.
-    ///
-    /// # Errors
-    /// When it is none.
+    /// Parses a frame without its length prefix.
     pub fn parse(bytes: &[u8]) -> Result<ToHub, WireError> {
         let (&kind, body) = bytes.split_first().ok_or(WireError::Length(0))?;
         let garbage = || WireError::Garbage { kind, bytes: body.len() };
@@ -126,7 +120,7 @@ impl ToHub {
 }
 
 impl FromHub {
-    /// The frame with its length.
+    /// Encodes the frame, with its length prefix.
     pub fn to_bytes(&self) -> Vec<u8> {
         match self {
             FromHub::Accepted => frame(ACCEPTED, &[&[WIRE_VERSION]]),
@@ -152,10 +146,7 @@ impl FromHub {
         }
     }
 
-    /// Reads a frame without its length.
-    ///
-    /// # Errors
-    /// When it is none.
+    /// Parses a frame without its length prefix.
     pub fn parse(bytes: &[u8]) -> Result<FromHub, WireError> {
         let (&kind, body) = bytes.split_first().ok_or(WireError::Length(0))?;
         let garbage = || WireError::Garbage { kind, bytes: body.len() };
@@ -218,10 +209,10 @@ fn frame(kind: u8, parts: &[&[u8]]) -> Vec<u8> {
     bytes
 }
 
-/// Reads the next frame, without its length.
+/// Reads the next frame, and returns it without its length prefix.
 ///
 /// # Errors
-/// When the connection ends, or the length is beyond the limit.
+/// If the connection ends, or the length is 0 or above the limit.
 pub async fn read_frame<R: AsyncRead + Unpin>(reader: &mut R) -> Result<Vec<u8>, WireError> {
     let length = reader.read_u32().await? as usize;
     if length == 0 || length > FRAME_BYTES_MAXIMUM {

@@ -1,4 +1,4 @@
-//! A connection, and what is asked over it.
+//! A connection to a daemon, and its requests.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::net::UnixStream;
@@ -11,20 +11,20 @@ use hafen_protocol::client::{
 
 use crate::{ClientError, LINE_BYTES_MAXIMUM, Waiting};
 
-/// The form of dates in a CIB and in what tools print: `ctime(3)`'s.
+/// The date format in a CIB and in tools' output, that of `ctime(3)`.
 pub const CTIME: &str = "%a %b %e %H:%M:%S %Y";
 
-/// How long a daemon that closed the connection is listened to.
+/// Timeout for reading the refusal of a daemon that has closed the connection.
 const LAST_WORD_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long a daemon may take to say what keeps it from answering.
+/// Timeout of the status request that finds out what the daemon is waiting for.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Whether an answer is the one to a request. A daemon that could not read the request's number says 0 when it refuses.
+/// Whether a reply belongs to this request. A daemon that refuses without having read the request's number uses 0.
 fn answers(answer: &Numbered<Reply>, number: u64) -> bool {
     answer.number == number || (answer.number == 0 && matches!(answer.body, Reply::Failed(_)))
 }
 
-/// What the daemon itself waits for.
+/// Asks the daemon what it is waiting for.
 fn what_keeps(path: &Path) -> Option<String> {
     match Client::connect(path, STATUS_TIMEOUT).and_then(|mut client| client.ask(Request::Status)) {
         Ok(Reply::Status(report)) => report.waiting_for,
@@ -32,30 +32,31 @@ fn what_keeps(path: &Path) -> Option<String> {
     }
 }
 
-/// Now, in that form, where this process runs.
+/// Returns the current local time in the [`CTIME`] format.
 pub fn written_now() -> String {
     jiff::Zoned::now().strftime(CTIME).to_string()
 }
 
-/// A connection to one daemon. Requests follow each other; each has its own time limit.
+/// A connection to one daemon. Requests are sequential, and the timeout applies to each.
 #[derive(Debug)]
 pub struct Client {
     path: PathBuf,
     reader: BufReader<UnixStream>,
     timeout: Duration,
     last_number: u64,
-    /// With whose rights requests are made; nothing: with those of who connected.
+    /// The user whose rights apply to requests. `None` means the connected user.
     user: Option<String>,
-    /// Until when requests wait for a daemon that restarts.
+    /// Deadline until which requests wait for a restarting daemon.
     patient_until: Option<Instant>,
 }
 
-/// The longest wait of an agent's tool for a daemon that restarts.
+/// Limit of the time that a tool inside an agent waits for a restarting daemon.
 const RESTART_WAIT_MAXIMUM: Duration = Duration::from_secs(60);
-/// The pause between two attempts in that time.
+/// Delay between two attempts during that wait.
 const RESTART_PAUSE: Duration = Duration::from_millis(100);
 
-/// How long a tool may wait for the daemon: two thirds of its agent's timeout, if an executor beside the socket runs that agent.
+/// Returns how long a tool may wait for the daemon: two thirds of the calling agent's timeout. `None` outside an agent, or if no
+/// executor's socket is next to the daemon's.
 fn agents_patience(socket: &Path) -> Option<Duration> {
     let timeout_ms: u64 = std::env::var("OCF_RESKEY_CRM_meta_timeout").ok()?.parse().ok()?;
     let patience = Duration::from_millis(timeout_ms / 3 * 2).min(RESTART_WAIT_MAXIMUM);
@@ -75,13 +76,13 @@ fn open(path: &Path, patient_until: Option<Instant>) -> Result<BufReader<UnixStr
 }
 
 impl Client {
-    /// Connects to the daemon at this socket. `timeout` bounds each request from sending to its answer.
+    /// Connects to the daemon at this socket. `timeout` limits each request, from sending to the reply.
     pub fn connect(path: &Path, timeout: Duration) -> Result<Self, ClientError> {
         Self::connect_until(path, timeout, None)
     }
 
-    /// The same for a tool that agents call. In an agent it waits for a daemon that restarts, since an error would fail a
-    /// healthy resource.
+    /// Like [`Client::connect`], for a tool that agents call. Inside an agent it waits for a restarting daemon, since an error
+    /// would fail a healthy resource.
     pub fn connect_as_tool(path: &Path, timeout: Duration) -> Result<Self, ClientError> {
         Self::connect_until(path, timeout, agents_patience(path).map(|patience| Instant::now() + patience))
     }
@@ -95,17 +96,18 @@ impl Client {
         Ok(Self { path: path.to_owned(), reader, timeout, last_number: 0, user: None, patient_until })
     }
 
-    /// Makes the requests from here on with the rights of another user, as only root and hacluster may.
+    /// Makes further requests with another user's rights. Root and `hacluster` may do this for any user, and the web console for
+    /// users who are logged in.
     pub fn act_as(&mut self, user: &str) {
         self.user = Some(user.to_owned());
     }
 
-    /// The socket.
+    /// Path of the daemon's socket.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Asks, and waits for the answer. A refusal is an error ([`ClientError::Refused`]).
+    /// Sends a request, and waits for the reply. A refusal is an error ([`ClientError::Refused`]).
     pub fn request(&mut self, request: Request) -> Result<Reply, ClientError> {
         let (path, is_drill) = (self.path.clone(), matches!(request, Request::FenceDrill { .. }));
         let _waiting = Waiting::asking(move || match is_drill {
@@ -150,7 +152,7 @@ impl Client {
         }
     }
 
-    /// The state of the cluster.
+    /// Returns the cluster's status.
     pub fn status(&mut self) -> Result<StatusReport, ClientError> {
         match self.request(Request::Status)? {
             Reply::Status(report) => Ok(*report),
@@ -158,7 +160,7 @@ impl Client {
         }
     }
 
-    /// The CIB as XML, with its status section or without.
+    /// Returns the CIB as XML, with the status section if `status` is set.
     pub fn cib(&mut self, status: bool) -> Result<String, ClientError> {
         match self.request(Request::Cib { status })? {
             Reply::Xml { xml } => Ok(xml),
@@ -166,7 +168,7 @@ impl Client {
         }
     }
 
-    /// What the scheduler was given for a transition that this daemon planned.
+    /// Returns the scheduler's input for a transition that this daemon planned.
     pub fn transition_input(&mut self, number: u64) -> Result<String, ClientError> {
         match self.request(Request::TransitionInput { number })? {
             Reply::Xml { xml } => Ok(xml),
@@ -174,7 +176,7 @@ impl Client {
         }
     }
 
-    /// The changes of the configuration that the daemon has on record, the oldest first.
+    /// Returns the daemon's history of configuration changes, oldest first.
     pub fn changes(&mut self) -> Result<Vec<ChangeRecord>, ClientError> {
         match self.request(Request::Changes)? {
             Reply::Changes { records } => Ok(records),
@@ -182,7 +184,8 @@ impl Client {
         }
     }
 
-    /// Changes the configuration, all or nothing, and waits until the change is acknowledged. What to tell the user.
+    /// Changes the configuration atomically, and waits until the change is acknowledged. Returns a note for the user, if there is
+    /// one.
     pub fn change(
         &mut self,
         edits: Vec<Edit>,
@@ -193,7 +196,7 @@ impl Client {
         self.done(Request::Change { edits, without_quorum, origin: origin.to_owned(), written })
     }
 
-    /// A request that is answered with `Done`.
+    /// Sends a request whose reply is `Done`, and returns that reply's note.
     pub fn done(&mut self, request: Request) -> Result<Option<String>, ClientError> {
         match self.request(request)? {
             Reply::Done { note } => Ok(note),
@@ -201,13 +204,13 @@ impl Client {
         }
     }
 
-    /// The events after a number; with `follow` the stream goes on until the connection ends.
+    /// Streams the events with numbers above `after`. With `follow`, the stream continues until the connection ends.
     pub fn events(mut self, after: Option<u64>, follow: bool) -> Result<EventStream, ClientError> {
         let number = self.send(Request::Events { after, follow })?;
         Ok(EventStream { client: self, number, follow })
     }
 
-    /// A console of a machine that runs on this host or another one. Its own bytes go both ways from here on.
+    /// Connects to a VM's console on this host or another. The returned stream carries the console's raw data.
     pub fn console(
         self,
         resource: &str,
@@ -217,14 +220,14 @@ impl Client {
         self.into_stream(Request::Console { resource: resource.to_owned(), host, kind })
     }
 
-    /// A session with a host's hypervisor, on a connection of its own.
+    /// Opens a session with a host's hypervisor, on a separate connection.
     pub fn hypervisor(&self, host: &str) -> Result<UnixStream, ClientError> {
         let second = Self { user: self.user.clone(), ..Self::connect(&self.path, self.timeout)? };
         second.into_stream(Request::Hypervisor { host: host.to_owned() })
     }
 
     fn into_stream(mut self, request: Request) -> Result<UnixStream, ClientError> {
-        // A console may speak at once: what is behind the answer must not be read with it.
+        // A console may send data at once, so read nothing beyond the reply.
         self.reader = BufReader::with_capacity(1, self.reader.into_inner());
         self.done(request)?;
         let stream = self.reader.into_inner();
@@ -262,10 +265,10 @@ impl Client {
         Ok(number)
     }
 
-    /// Why a request could not be sent: a daemon that closes the connection may have said why before.
+    /// Converts a write error. A daemon that closed the connection may have sent a refusal first.
     fn refused_or(&mut self, error: io::Error) -> ClientError {
         let is_closed = matches!(error.kind(), io::ErrorKind::BrokenPipe | io::ErrorKind::ConnectionReset);
-        // What was said is there already.
+        // Any refusal is already in the socket's buffer.
         let said = is_closed.then(|| self.receive(Some(Instant::now() + LAST_WORD_TIMEOUT)));
         match said {
             Some(Ok(Numbered { body: Reply::Failed(failure), .. })) => ClientError::Refused(failure),
@@ -290,7 +293,7 @@ impl Client {
     }
 }
 
-/// Events as they come. Without `follow` it ends with the last one that the daemon has.
+/// A stream of events. Without `follow`, it ends after the daemon's latest event.
 #[derive(Debug)]
 pub struct EventStream {
     client: Client,
@@ -298,19 +301,19 @@ pub struct EventStream {
     follow: bool,
 }
 
-/// Ends a stream of events when it is dropped, also while somebody waits for the next one.
+/// Closes an event stream when it is dropped, even while another thread waits for the next event.
 #[derive(Debug)]
 pub struct Hangup(UnixStream);
 
 impl Drop for Hangup {
     fn drop(&mut self) {
-        // It may have ended before.
+        // The connection may already be closed.
         let _ = self.0.shutdown(std::net::Shutdown::Both);
     }
 }
 
 impl EventStream {
-    /// What ends it from elsewhere.
+    /// Returns a handle that closes the stream from another thread.
     pub fn hangup(&self) -> Result<Hangup, ClientError> {
         let stream = self.client.reader.get_ref().try_clone();
         stream.map(Hangup).map_err(|error| self.client.broken(error))

@@ -1,4 +1,4 @@
-//! What can go wrong between a client and a daemon.
+//! The errors of a client's requests.
 
 use std::io;
 use std::path::PathBuf;
@@ -6,57 +6,40 @@ use std::time::Duration;
 
 use hafen_protocol::client::Failure;
 
-/// An error of a request. Its text says what was wrong, where, and what to do.
+/// An error of a request. Its message gives the cause, the location and the next step.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
-    /// Nobody listens at the socket.
+    /// The client cannot connect to the socket.
     #[error("no daemon answers at {path}: {source}. {}", connect_hint(source))]
-    Connect {
-        /// The socket.
-        path: PathBuf,
-        /// What the system said.
-        source: io::Error,
-    },
-    /// The connection broke.
+    Connect { path: PathBuf, source: io::Error },
+    /// The connection broke, so the request's outcome is unknown.
     #[error(
         "the connection to the daemon at {path} broke: {source}. The daemon may have ended; whether the request was carried out is \
          not known: look with `hafen status`, then ask again"
     )]
-    Broken {
-        /// The socket.
-        path: PathBuf,
-        /// What the system said.
-        source: io::Error,
-    },
-    /// No answer in time.
+    Broken { path: PathBuf, source: io::Error },
     #[error(
         "the daemon at {path} did not answer within {} s. It may be waiting for quorum or for other hosts: look with \
          `hafen status` and `hafen events`, or allow more time with --timeout",
         .after.as_secs_f32()
     )]
-    TimedOut {
-        /// The socket.
-        path: PathBuf,
-        /// How long was waited.
-        after: Duration,
-    },
-    /// The daemon speaks another language.
+    TimedOut { path: PathBuf, after: Duration },
+    /// The reply cannot be parsed or is unexpected, probably because the versions differ.
     #[error(
         "the daemon at {path} answered what this program does not understand ({what}). Use a program of the daemon's version"
     )]
     Nonsense {
-        /// The socket.
         path: PathBuf,
-        /// What it was.
+        /// The parse error, or the beginning of the reply.
         what: String,
     },
-    /// The daemon refused, or failed.
+    /// The daemon refused the request, or failed to carry it out.
     #[error("{}{}{}", .0.message, if .0.mend.is_empty() { "" } else { ". " }, .0.mend)]
     Refused(Failure),
 }
 
 impl ClientError {
-    /// A stable word for programs: the daemon's own word where it refused.
+    /// Returns a stable error code for programs. For a refusal, it is the daemon's code.
     pub fn kind(&self) -> &str {
         match self {
             Self::Connect { .. } => "no-daemon",

@@ -1,4 +1,4 @@
-//! Fencings on record, and waiting for one to end.
+//! Requests for the fencing history and fence drills, and waiting for a fencing to end.
 
 use std::collections::BTreeSet;
 use std::thread;
@@ -8,11 +8,11 @@ use hafen_protocol::client::{FenceCheck, FenceOutcome, FenceRecord, Reply, Reque
 
 use crate::{Client, ClientError, Waiting};
 
-/// The pause between two looks at the record.
+/// Interval at which the fencing history is polled.
 const LOOK_INTERVAL: Duration = Duration::from_millis(300);
 
 impl Client {
-    /// The fencings on record, the oldest first: of one host, or of all.
+    /// Returns the fencing history of one host or of all, oldest first.
     pub fn fence_history(&mut self, host: Option<&str>) -> Result<Vec<FenceRecord>, ClientError> {
         match self.request(Request::FenceHistory { host: host.map(str::to_owned) })? {
             Reply::FenceHistory { records, .. } => Ok(records),
@@ -28,7 +28,7 @@ impl Client {
         }
     }
 
-    /// Looks whether the fence devices would do their work, without harm; for one target or for all.
+    /// Tests the fence devices without fencing, for one target or for all.
     pub fn fence_drill(&mut self, host: Option<&str>) -> Result<Vec<FenceCheck>, ClientError> {
         match self.request(Request::FenceDrill { host: host.map(str::to_owned), real: false })? {
             Reply::FenceDrill { checks } => Ok(checks),
@@ -36,8 +36,7 @@ impl Client {
         }
     }
 
-    /// Waits until a fencing of a host that is not among the `known` ids is on record with its end. Nothing if there is
-    /// none in time.
+    /// Waits until the host's latest fencing that is not in `known` has ended, and returns its record. `None` on a timeout.
     pub fn fencing_ended(
         &mut self,
         host: &str,

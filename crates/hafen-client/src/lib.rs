@@ -1,5 +1,4 @@
-//! Shell: the client side of a daemon's socket. Requests, the stream of events, and errors that say what was wrong,
-//! where, and what to do.
+//! Shell: the client of the daemon's socket. It has requests, the event stream, and errors that give the cause and the next step.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 mod connection;
@@ -11,9 +10,9 @@ pub use connection::{CTIME, Client, EventStream, Hangup, written_now};
 pub use error::ClientError;
 pub use waiting::{Waiting, tell_waits};
 
-/// Where the daemon of a host listens, seen from that host.
+/// Default path of the daemon's socket.
 pub const SOCKET_PATH: &str = "/run/hafen/daemon.sock";
-/// Names another socket than [`SOCKET_PATH`].
+/// Environment variable that overrides [`SOCKET_PATH`].
 pub const SOCKET_VARIABLE: &str = "HAFEN_SOCKET";
-/// No line of the protocol is longer (64 MiB: the CIB of 4,000 resources is a tenth of that).
+/// Size limit of a protocol line (64 MiB). A CIB with 4,000 resources takes a tenth of that.
 pub const LINE_BYTES_MAXIMUM: u64 = 64 << 20;

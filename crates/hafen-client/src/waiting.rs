@@ -1,4 +1,4 @@
-//! Says what a command waits for, where that takes longer than a moment.
+//! Prints what a command is waiting for, if the wait takes more than a moment.
 
 use std::io::{self, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -7,26 +7,26 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-/// Before that nobody wonders.
+/// Delay before the first message, and interval of updates.
 const MOMENT: Duration = Duration::from_secs(2);
 
 static TELLS: AtomicBool = AtomicBool::new(false);
 
-/// Whether this process says on standard error what it waits for, from now on. Daemons and full screens do not.
+/// Turns the messages on standard error on or off for this process. Daemons and full-screen programs have them off.
 pub fn tell_waits(tells: bool) {
     TELLS.store(tells, Ordering::Relaxed);
 }
 
-/// As long as it lives, something is waited for.
+/// Reports a wait until it is dropped.
 #[derive(Debug)]
 pub struct Waiting {
     text: Arc<Mutex<String>>,
-    /// Dropped with it: that ends the thread.
+    /// Dropping this ends the thread.
     _end: Option<Sender<()>>,
 }
 
 impl Waiting {
-    /// `what` stands after "Waiting for".
+    /// `what` completes the message "Waiting for".
     pub fn new(what: impl Into<String>) -> Self {
         let text = Arc::new(Mutex::new(what.into()));
         let present = Arc::clone(&text);
@@ -34,12 +34,12 @@ impl Waiting {
         Self { text, _end: end }
     }
 
-    /// The same where what is waited for has to be asked, each time anew.
+    /// Like [`Waiting::new`], but calls `what` for the text before each message.
     pub(crate) fn asking(what: impl FnMut() -> String + Send + 'static) -> Self {
         Self { text: Arc::default(), _end: tell(what) }
     }
 
-    /// Something else is waited for now.
+    /// Changes the text.
     pub fn is_for(&self, what: impl Into<String>) {
         *self.text.lock().unwrap_or_else(PoisonError::into_inner) = what.into();
     }
@@ -50,7 +50,7 @@ fn tell(mut what: impl FnMut() -> String + Send + 'static) -> Option<Sender<()>>
         return None;
     }
     let (end, ended) = mpsc::channel();
-    // Without the thread only the words are missing.
+    // If the thread cannot be started, only the messages are missing.
     let _ = thread::Builder::new().name("waiting".to_owned()).spawn(move || {
         let mut told = String::new();
         while ended.recv_timeout(MOMENT) == Err(RecvTimeoutError::Timeout) {

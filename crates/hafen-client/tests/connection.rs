@@ -1,4 +1,4 @@
-//! The client against daemons that behave, refuse, break off and keep silent.
+//! Tests the client against fake daemons that reply, refuse, disconnect or stay silent.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests of a shell")]
 
 use std::io::{BufRead, BufReader, Write};
@@ -18,7 +18,7 @@ struct FakeDaemon {
 }
 
 impl FakeDaemon {
-    /// Serves one connection: `answer` gets each request.
+    /// Serves one connection, and calls `answer` for each request.
     fn start(mut answer: impl FnMut(&mut UnixStream, Numbered<Request>) + Send + 'static) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let listener = UnixListener::bind(folder.path().join("daemon.sock")).expect("a socket");

@@ -1,4 +1,5 @@
-//! Running the programs of alerts, as user `hacluster` as Pacemaker does. Nobody waits for them, and no more than so many run.
+//! Runs Pacemaker-style alert agents, as user `hacluster` like Pacemaker. The daemon never waits for them, and limits how many
+//! run at once.
 
 use std::process::Stdio;
 use std::sync::Arc;
@@ -9,21 +10,21 @@ use jiff::{Timestamp, tz::TimeZone};
 use tokio::process::Command;
 use tokio::sync::Semaphore;
 
-/// Programs of alerts that run at the same time, at most.
+/// Limit of concurrent alert agents.
 const RUNNING_MAXIMUM: usize = 16;
-/// Calls that wait for their turn, at most; those that come then are left out.
+/// Limit of calls that wait or run. Further calls are dropped.
 const WAITING_MAXIMUM: usize = 1_000;
-/// The form of `CRM_alert_timestamp` where none is configured.
+/// Default format of `CRM_alert_timestamp`.
 const TIMESTAMP_FORMAT: &str = "%H:%M:%S.%06N";
-/// Pacemaker's user, and who takes its place where there is none.
+/// Pacemaker's user, and the fallback if that does not exist.
 const USERS: [&str; 2] = ["hacluster", "nobody"];
 const NOBODY: (u32, u32) = (65_534, 65_534);
-/// The version of Pacemaker whose alerts these are.
+/// The Pacemaker version that agents get as `CRM_alert_version`.
 const VERSION: &str = "3.0.0";
 
-/// Starts programs, each with its number.
+/// Starts alert agents, and numbers the calls.
 pub(crate) struct Alerts {
-    /// Who runs them; none where this daemon is not root.
+    /// UID and GID for the agents. `None` if the daemon is not root.
     user: Option<(u32, u32)>,
     sequence: u64,
     turns: Arc<Semaphore>,
@@ -40,7 +41,7 @@ impl Alerts {
         }
     }
 
-    /// Runs a program when its turn comes. Must be called in a tokio runtime.
+    /// Queues a call of an alert agent. Must be called in a tokio runtime.
     pub(crate) fn tell(&mut self, call: AlertCall) {
         self.sequence += 1;
         let alert = call.alert.clone();
@@ -63,7 +64,7 @@ impl Alerts {
                     Ok(Ok(status)) if status.success() => {}
                     Ok(Ok(status)) => tracing::warn!("alert {alert}: {} ended with {status}", call.path),
                     Ok(Err(error)) => tracing::warn!("alert {alert}: {error}"),
-                    // The program is killed with the child.
+                    // Dropping `child` kills the agent.
                     Err(_) => tracing::warn!("alert {alert}: {} took too long, and is ended", call.path),
                 },
                 Err(error) => tracing::warn!("alert {alert}: cannot run {}: {error}", call.path),
@@ -73,20 +74,20 @@ impl Alerts {
     }
 }
 
-/// The user and group that run the programs of alerts; none if this process is not root.
+/// Returns the UID and GID for alert agents. `None` if this process is not root.
 pub(crate) fn user() -> Option<(u32, u32)> {
     let passwd = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
     let user = USERS.iter().find_map(|name| user_of(&passwd, name)).unwrap_or(NOBODY);
     rustix::process::geteuid().is_root().then_some(user)
 }
 
-/// The same for curl. It talks to outside servers, so it has an account without rights in the cluster.
+/// Like [`user`], for curl. It connects to outside servers, so it gets an account without rights in the cluster.
 pub(crate) fn network_user() -> Option<(u32, u32)> {
     let passwd = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
     user().map(|_| user_of(&passwd, "hafen-alerts").unwrap_or(NOBODY))
 }
 
-/// User and group of a name.
+/// Looks up the UID and GID of a user name.
 fn user_of(passwd: &str, name: &str) -> Option<(u32, u32)> {
     let line = passwd.lines().find(|line| line.split(':').next() == Some(name))?;
     let mut fields = line.split(':').skip(2);
@@ -116,7 +117,7 @@ fn environment(call: &AlertCall, sequence: u64) -> Vec<(String, String)> {
     all
 }
 
-/// A moment in the form of `date`, where `%6N` are the first digits of the nanoseconds.
+/// Formats a time like `date`. `%6N` gives the first six digits of the nanoseconds.
 fn formatted(moment: Timestamp, format: &str) -> String {
     let mut text = String::new();
     let mut rest = format;

@@ -1,4 +1,5 @@
-//! The containers of bundles with a primitive. They are configured for Pacemaker's daemon, and get this program in its place.
+//! Adapts the containers of bundles that have a primitive. Their parameters are made for Pacemaker's remote daemon, and are
+//! rewritten to run `hafen` instead.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -12,17 +13,18 @@ use rustix::io::Errno;
 use rustix::process::{Signal, WaitOptions};
 use tokio::signal::unix::{SignalKind, signal};
 
-/// Where a container has this program.
+/// Path of this executable inside a container.
 pub const PROGRAM: &str = "/usr/sbin/hafen";
-/// The words after it that run the daemon there.
+/// The arguments that start the remote daemon in a container.
 pub const ARGUMENTS: [&str; 2] = ["remote", "--bundle"];
-/// The names by which a `run-command` starts Pacemaker's daemon.
+/// The names under which a `run-command` may start Pacemaker's remote daemon.
 pub const OLD_NAMES: [&str; 2] = ["pacemaker-remoted", "pacemaker_remoted"];
 
-/// Changes the parameters of a container's agent. The digest stays that of the configured ones, which are alike on all hosts.
+/// Rewrites the parameters of a container's agent. The digest still covers the configured parameters, which are the same on all
+/// hosts.
 pub(crate) fn equip(parameters: &mut BTreeMap<String, String>, node: &str, program: &Path) {
     let folder = folder_outside(&Paths::default(), node).display().to_string();
-    // A package that was upgraded has put another file there.
+    // After a package upgrade, the path ends in " (deleted)", and a new file has that name.
     let program = program.display().to_string().trim_end_matches(" (deleted)").to_owned();
     let mut mounts = format!(" -v {folder}:{FOLDER_INSIDE} -v {program}:{PROGRAM}:ro");
     match parameters.get_mut("run_cmd").filter(|command| *command == REMOTE_DAEMON) {
@@ -36,7 +38,8 @@ pub(crate) fn equip(parameters: &mut BTreeMap<String, String>, node: &str, progr
     *folders = format!("{folder},{folders}");
 }
 
-/// Nothing listens there, and a remote node's own daemon may have that port.
+/// Removes the mapping of the control port. Nothing listens on it in the container, and a remote node's own daemon may use that
+/// port.
 fn leave_out_control_port(options: &mut String) {
     let mut words = options.split(' ');
     let Some(port) = words.clone().find_map(|word| word.strip_prefix("PCMK_remote_port=")) else { return };
@@ -46,8 +49,8 @@ fn leave_out_control_port(options: &mut String) {
     }
 }
 
-/// Is the first process of a container: runs the daemon, and reaps what ends. Else a service that has died would look alive. When the
-/// container is to stop, or the daemon has ended, all processes get SIGTERM, and this returns when they are gone or `END_PATIENCE` is over.
+/// Acts as a container's init process: runs the daemon, and reaps orphans. Without reaping, a dead service would appear to be
+/// alive. On SIGTERM, or when the daemon exits, all processes get SIGTERM. Returns when they are gone, or after `END_PATIENCE`.
 pub(crate) async fn be_init() -> io::Result<()> {
     const END_PATIENCE: std::time::Duration = std::time::Duration::from_secs(5);
     let (mut stop, mut ended) = (signal(SignalKind::terminate())?, signal(SignalKind::child())?);
@@ -58,7 +61,7 @@ pub(crate) async fn be_init() -> io::Result<()> {
             _ = ended.recv() => reap(),
         };
     }
-    // The first process sees only those of its container.
+    // In its PID namespace, init sees only the container's processes.
     for pid in hafen_sys::process_ids()?.into_iter().filter(|pid| *pid != 1) {
         let _ = hafen_sys::kill_process(pid, Signal::TERM);
     }
@@ -71,7 +74,7 @@ pub(crate) async fn be_init() -> io::Result<()> {
     Ok(())
 }
 
-/// Takes the exit statuses of all children that have ended. Whether others are left.
+/// Reaps all children that have exited. Returns whether any are still running.
 fn reap() -> bool {
     loop {
         match rustix::process::wait(WaitOptions::NOHANG) {

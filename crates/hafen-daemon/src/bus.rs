@@ -1,4 +1,4 @@
-//! Opening the bus: which engine, and what it needs before the daemon can be a member.
+//! Selects, prepares and opens the bus engine that the configuration names.
 
 use std::io;
 
@@ -8,10 +8,10 @@ use hafen_protocol::MemberId;
 use crate::DaemonError;
 use crate::config::{BusConfig, DaemonConfig};
 
-/// An engine that can be opened.
+/// A bus engine that is ready to be opened.
 #[derive(Debug)]
 pub(crate) enum Engine {
-    /// One that needs nothing else.
+    /// An engine that needs only its settings.
     Plain(EngineSettings),
     /// This host's Corosync.
     #[cfg(feature = "corosync")]
@@ -19,7 +19,7 @@ pub(crate) enum Engine {
 }
 
 impl Engine {
-    /// Prepares the engine that the configuration names: on Corosync the streams between hosts are opened.
+    /// Prepares the configured engine. For Corosync, this opens the peer port.
     pub(crate) async fn prepare(config: &DaemonConfig) -> Result<Self, DaemonError> {
         match &config.bus {
             BusConfig::Local { hub } => Ok(Self::Plain(EngineSettings::Local { socket: hub.clone() })),
@@ -48,7 +48,7 @@ impl Engine {
     }
 }
 
-/// Fills in what Corosync's configuration says: the hosts, and which of them this one is. Blocks shortly.
+/// Fills in the hosts and this host's name from Corosync's node list. Blocks briefly.
 pub(crate) fn complete(config: DaemonConfig) -> Result<DaemonConfig, DaemonError> {
     if !matches!(config.bus, BusConfig::Corosync { .. }) || !config.hosts.is_empty() {
         return Ok(config);
@@ -87,7 +87,7 @@ mod corosync {
         Ok(config)
     }
 
-    /// The name by which the node list knows this host.
+    /// Returns this host's name in the node list.
     pub(super) fn own_name(list: &NodeList, uname: &str) -> Result<String, String> {
         let own = list.by_name(uname).or(list.own);
         if let (Some(own), Some(actual)) = (own, list.own)
@@ -110,7 +110,7 @@ mod corosync {
         })
     }
 
-    /// Opens the port between hosts, and gives its streams.
+    /// Opens the peer port, and returns its streams.
     pub(super) async fn streams(config: &DaemonConfig, plain: bool) -> Result<Streams, DaemonError> {
         let port = config.peer_port;
         if !plain {
@@ -124,7 +124,7 @@ mod corosync {
         let own = config.own_id().unwrap_or(HostId(0));
         match PlainTransport::listen(own, Ipv6Addr::UNSPECIFIED.into(), port).await {
             Ok(streams) => Ok(streams),
-            // A system without IPv6.
+            // Fall back to IPv4 on a system without IPv6.
             Err(_) => PlainTransport::listen(own, Ipv4Addr::UNSPECIFIED.into(), port)
                 .await
                 .map_err(|error| DaemonError::Port { port, source: error }),

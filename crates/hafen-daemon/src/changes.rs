@@ -1,4 +1,5 @@
-//! The record of changes of the configuration: who made which, and what undoes it. Bounded as the event log is.
+//! The history of configuration changes, each with its origin and the patchset that undoes it. Its size is bounded, like the
+//! event log's.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Write};
@@ -10,14 +11,14 @@ use hafen_protocol::client::ChangeRecord;
 
 use crate::private;
 
-/// The names of the record's files, the newest first.
+/// The history's files, newest first.
 const FILES: [&str; 2] = ["changes.jsonl", "changes.jsonl.1"];
-/// A file is renamed when it is this long.
+/// A file is rotated at this size.
 const FILE_BYTES_MAXIMUM: u64 = 4 << 20;
-/// What undoes a change is not kept where it is longer.
+/// A larger undo patchset is not stored.
 const UNDO_BYTES_MAXIMUM: usize = 1 << 20;
 
-/// Adds a change.
+/// Appends a change to the history.
 pub(crate) fn add(folder: &Path, change: &ConfigurationChanged) -> io::Result<()> {
     let (before, after) = (change.before.cib(), change.after.cib());
     let undo = Patchset::diff(after, before).to_xml_compact();
@@ -38,7 +39,7 @@ pub(crate) fn add(folder: &Path, change: &ConfigurationChanged) -> io::Result<()
     file.write_all(&line)
 }
 
-/// All changes on record, the oldest first.
+/// Returns all recorded changes, oldest first.
 pub(crate) fn all(folder: &Path) -> Vec<ChangeRecord> {
     let files = FILES.iter().rev().filter_map(|name| File::open(folder.join(name)).ok());
     let lines = files.flat_map(|file| BufReader::new(file).lines().map_while(Result::ok));

@@ -1,4 +1,5 @@
-//! The socket for clients: a task for each connection. Requests go to the loop; events are read from the log here.
+//! The daemon's socket for clients, with one task for each connection. Most requests are passed to the event loop. Those for
+//! events, consoles and stored history are served here.
 
 use std::fs;
 use std::io::{self, Write};
@@ -28,46 +29,47 @@ mod follow;
 mod incoming;
 mod quotas;
 
-/// Who may administer the cluster beside root, as with Pacemaker.
+/// The group that may administer the cluster besides root, as in Pacemaker.
 const GROUP: &str = "haclient";
-/// Requests of all connections that wait for the loop, at most.
+/// Limit of requests from all connections that wait for the event loop.
 const REQUESTS_MAXIMUM: usize = 64;
-/// Answers that wait for one connection, at most.
+/// Limit of unsent replies on one connection.
 const ANSWERS_MAXIMUM: usize = 16;
-/// Refused clients whose request is read, so that the answer has its number. More get the answer at once, with the number 0.
+/// Limit of refused clients whose request is still read, so that the reply can carry its number. Further clients get the reply at
+/// once, with the number 0.
 const REFUSALS_MAXIMUM: usize = 16;
 
-/// What connections tell the loop.
+/// A message from a connection to the event loop.
 pub(crate) enum ClientEvent {
-    /// A request, with the way for its answer.
+    /// A request, with the channel for its reply.
     Asked {
         connection: u64,
-        /// Who asks; nothing: one whom no access control list restricts.
+        /// The requesting user. `None` if no ACL applies.
         user: Option<User>,
         body: Request,
         asker: ReplyTo,
     },
-    /// Whether a user may ask what is answered here.
+    /// Checks a user's right to a request that the connection serves itself.
     MayAsk { user: User, body: Request, answer: oneshot::Sender<Result<(), Failure>> },
-    /// A connection ended: nobody waits for its answers.
+    /// A connection has closed, so its pending requests need no reply.
     Gone { connection: u64 },
 }
 
-/// Who waits for an answer. The memory of the request counts until it has one.
+/// The destination of a reply. The request counts against the user's memory quota until it is answered.
 pub(crate) struct ReplyTo {
     number: u64,
     answers: mpsc::Sender<Answer>,
     memory: Memory,
 }
 
-/// An answer as it is sent.
+/// An encoded reply.
 struct Answer {
     line: Vec<u8>,
     _memory: Memory,
 }
 
 impl ReplyTo {
-    /// A client that has gone, or does not read its answers, misses this one.
+    /// Sends the reply. It is dropped if the client has gone or does not read its replies.
     pub(crate) fn answer(self, body: Reply) {
         let mut memory = self.memory.another();
         let number = self.number;
@@ -79,7 +81,7 @@ impl ReplyTo {
     }
 }
 
-/// What each connection can reach.
+/// State that all connections share.
 #[derive(Clone)]
 struct Surroundings {
     requests: mpsc::Sender<ClientEvent>,
@@ -90,7 +92,7 @@ struct Surroundings {
 }
 
 impl Surroundings {
-    /// Asks the loop whether a user may ask something.
+    /// Asks the event loop whether a user may make a request.
     async fn may_ask(&self, user: &User, body: &Request) -> Result<(), Failure> {
         let (answer, answered) = oneshot::channel();
         let event = ClientEvent::MayAsk { user: user.clone(), body: body.clone(), answer };
@@ -127,7 +129,7 @@ impl Surroundings {
     }
 }
 
-/// Listens; the events come out of the receiver.
+/// Listens on the socket, and returns the channel of messages for the event loop.
 pub(crate) fn start(
     socket: &Path,
     store_dir: &Path,
@@ -147,7 +149,7 @@ pub(crate) fn start(
     Ok(receiver)
 }
 
-/// Lets root in, and the group [`GROUP`] where there is one and this daemon may give it the socket.
+/// Sets the socket's permissions: root only, plus the group [`GROUP`] if it exists and the daemon runs as root.
 fn permit(socket: &Path) -> io::Result<()> {
     let groups = fs::read_to_string("/etc/group").unwrap_or_default();
     let group = group_of(&groups, GROUP).filter(|_| rustix::process::geteuid().is_root());
@@ -161,7 +163,7 @@ fn permit(socket: &Path) -> io::Result<()> {
     fs::set_permissions(socket, fs::Permissions::from_mode(mode))
 }
 
-/// The number of a group.
+/// Looks up a group's ID in the text of `/etc/group`.
 fn group_of(groups: &str, name: &str) -> Option<u32> {
     let line = groups.lines().find(|line| line.split(':').next() == Some(name))?;
     line.split(':').nth(2)?.parse().ok()
@@ -172,7 +174,7 @@ async fn accept(listener: UnixListener, quotas: Quotas, surroundings: Surroundin
     let mut connection = 0;
     loop {
         let Ok((stream, _)) = listener.accept().await else {
-            // Out of file descriptors: some connection will end.
+            // Out of file descriptors. Wait for a connection to close.
             tokio::time::sleep(std::time::Duration::from_millis(100)).await;
             continue;
         };
@@ -184,7 +186,7 @@ async fn accept(listener: UnixListener, quotas: Quotas, surroundings: Surroundin
                     let memory = quotas.outside();
                     tokio::spawn(async move {
                         let (read, mut write) = stream.into_split();
-                        // How it ends is the client's affair.
+                        // An I/O error here concerns only the client.
                         let _ = refuse(&mut Incoming::new(read, memory), &mut write, failure).await;
                         drop(turn);
                     });
@@ -199,14 +201,14 @@ async fn accept(listener: UnixListener, quotas: Quotas, surroundings: Surroundin
         let surroundings = surroundings.clone();
         tokio::spawn(async move {
             let requests = surroundings.requests.clone();
-            // How a connection ends is the client's affair.
+            // An I/O error here concerns only the client.
             let _ = converse(connection, stream, peer, &place, surroundings).await;
             let _ = requests.send(ClientEvent::Gone { connection }).await;
         });
     }
 }
 
-/// Answers what a client asks or has begun to ask with a failure, and gives it time to read that.
+/// Answers a complete or partial request with a failure, and gives the client time to read it.
 async fn refuse(
     incoming: &mut Incoming<OwnedReadHalf>,
     write: &mut OwnedWriteHalf,
@@ -307,7 +309,7 @@ fn no_request(error: &serde_json::Error) -> Reply {
 }
 
 fn line_of(answer: &Numbered<Reply>) -> Vec<u8> {
-    // These types have no form that JSON lacks.
+    // These types always serialise to JSON.
     let mut line = serde_json::to_vec(answer).unwrap_or_default();
     line.push(b'\n');
     line

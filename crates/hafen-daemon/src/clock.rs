@@ -1,11 +1,11 @@
-//! The two clocks of the host.
+//! The host's monotonic clock and wall clock.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use hafen_protocol::Now;
 use rustix::time::{ClockId, clock_gettime};
 
-/// What the clocks say.
+/// Reads both clocks.
 pub(crate) fn now() -> Now {
     let monotonic = clock_gettime(ClockId::Monotonic);
     let seconds = u64::try_from(monotonic.tv_sec).unwrap_or_default();
@@ -14,7 +14,7 @@ pub(crate) fn now() -> Now {
     Now { monotonic_ms: seconds * 1000 + nanoseconds / 1_000_000, wall_ms: milliseconds(wall) }
 }
 
-/// A span in whole milliseconds.
+/// Converts a duration to whole milliseconds.
 pub(crate) fn milliseconds(span: Duration) -> u64 {
     u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
 }

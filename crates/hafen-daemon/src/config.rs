@@ -1,4 +1,4 @@
-//! What a daemon is told before it starts.
+//! The daemon's startup configuration.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -9,62 +9,61 @@ use serde::{Deserialize, Serialize};
 
 use crate::DaemonError;
 
-/// Names the file with the boot's id where the configuration does not: a host of a lab has a boot of its own.
+/// Environment variable with the path of the boot ID file, used if the configuration names none. Each lab host has its own boot
+/// ID.
 pub const BOOT_ID_VARIABLE: &str = "HAFEN_BOOT_ID_FILE";
 
 /// The configuration of a host's daemon: a JSON file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DaemonConfig {
-    /// The cluster's name.
     pub cluster: String,
-    /// This host's name; it is one of `hosts`. Without it: what `uname -n` says.
+    /// This host's name, one of `hosts`. Defaults to `uname -n`.
     #[serde(default = "default_host")]
     pub host: String,
-    /// All hosts of the cluster: majorities are counted over these. On Corosync it stays empty: its node list holds.
+    /// All hosts of the cluster. Majorities are counted over these. Left empty with Corosync, whose node list applies.
     #[serde(default)]
     pub hosts: Vec<HostEntry>,
-    /// How the hosts reach each other.
     pub bus: BusConfig,
-    /// What a power cut must not take.
+    /// Folder for state that must survive a power cut.
     #[serde(default = "default_store")]
     pub store_dir: PathBuf,
-    /// What only the next boot empties: sockets, and what a next run of the daemon must know.
+    /// Folder that is emptied only by a reboot. It holds sockets, and state for the daemon's next run.
     #[serde(default = "default_run")]
     pub run_dir: PathBuf,
-    /// A file with the id of this boot of the host; none: the kernel's own.
+    /// File with the host's boot ID. `None` means the kernel's.
     #[serde(default)]
     pub boot_id_file: Option<PathBuf>,
-    /// A CIB to begin with where nothing is stored yet.
+    /// The CIB to start with if none is stored yet.
     #[serde(default)]
     pub initial_cib_file: Option<PathBuf>,
-    /// How long a host may be without its daemon until its resources count as unaccounted for, in milliseconds.
+    /// Time that a host may be without its daemon before the state of its resources counts as unknown.
     #[serde(default = "default_restart_timeout")]
     pub daemon_restart_timeout_ms: u64,
-    /// How long a cluster that starts waits for all of its hosts, in milliseconds.
+    /// Time that a starting cluster waits for all of its hosts.
     #[serde(default = "default_startup_wait")]
     pub startup_wait_ms: u64,
-    /// The port of all daemons of the cluster, for everything between hosts (only on Corosync).
+    /// The port for traffic between daemons, the same on all hosts (only with Corosync).
     #[serde(default = "default_peer_port")]
     pub peer_port: u16,
-    /// The folder of this host's certificates (only on Corosync).
+    /// Folder of this host's certificates (only with Corosync).
     #[serde(default)]
     pub pki_dir: Option<PathBuf>,
-    /// This host's watchdog; none: the host must not run with `stonith-watchdog-timeout`.
+    /// This host's watchdog. Without one, the host must not run with `stonith-watchdog-timeout`.
     #[serde(default)]
     pub watchdog: Option<WatchdogSettings>,
-    /// The command that starts an executor where none runs; empty: `hafen executor` of this executable.
+    /// The command that starts an executor if none is running. If empty, this executable is run as `hafen executor`.
     #[serde(default)]
     pub executor_command: Vec<String>,
 }
 
-/// Where a host's watchdog is.
+/// The kind and path of a host's watchdog.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum WatchdogSettings {
     /// The kernel's device, `/dev/watchdog`.
     Device(PathBuf),
-    /// The socket of a power switch that stands for one, in labs.
+    /// The socket of a lab's power switch, which emulates a watchdog.
     Socket(PathBuf),
 }
 
@@ -72,7 +71,7 @@ pub enum WatchdogSettings {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HostEntry {
-    /// Its number, unique and not 0.
+    /// Unique, and not 0.
     pub id: u32,
     /// Its name (`uname -n`).
     pub name: String,
@@ -82,15 +81,15 @@ pub struct HostEntry {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "engine", deny_unknown_fields)]
 pub enum BusConfig {
-    /// The hub of a lab on this machine.
+    /// A lab's hub on this computer.
     Local {
-        /// Its socket.
+        /// The hub's socket.
         hub: PathBuf,
     },
     /// This host's Corosync.
     Corosync {
-        /// Streams between hosts without certificates: whoever reaches the port may say that it is a host. Only for
-        /// networks that nobody else can reach.
+        /// Whether streams between hosts run without certificates. Any peer that reaches the port can then claim to be a host, so
+        /// use it only on networks that only the hosts can reach.
         #[serde(default)]
         plain_streams: bool,
     },
@@ -121,7 +120,7 @@ fn default_startup_wait() -> u64 {
 }
 
 impl DaemonConfig {
-    /// Reads and checks a file.
+    /// Reads and validates a configuration file.
     pub fn load(path: &Path) -> Result<Self, DaemonError> {
         let text = fs::read(path).map_err(DaemonError::system("read", path))?;
         let wrong = |detail: String| DaemonError::Config { path: path.to_owned(), detail };
@@ -130,7 +129,7 @@ impl DaemonConfig {
         Ok(config)
     }
 
-    /// What is wrong with it, in a sentence.
+    /// Validates the host list. The error is a message for the user.
     pub fn check(&self) -> Result<(), String> {
         if matches!(self.bus, BusConfig::Corosync { .. }) && self.hosts.is_empty() {
             return Ok(());
@@ -150,7 +149,7 @@ impl DaemonConfig {
         Ok(())
     }
 
-    /// This host's number.
+    /// Returns this host's ID. `None` if `hosts` does not list it.
     pub fn own_id(&self) -> Option<HostId> {
         self.hosts.iter().find(|host| host.name == self.host).map(|host| HostId(host.id))
     }
@@ -165,7 +164,7 @@ impl DaemonConfig {
         self.run_dir.join("executor.sock")
     }
 
-    /// The folder that belongs to the node's store alone.
+    /// The folder of the node's store. Nothing else may use it.
     pub(crate) fn state_dir(&self) -> PathBuf {
         self.store_dir.join("cib")
     }

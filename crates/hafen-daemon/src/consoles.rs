@@ -1,9 +1,9 @@
-//! Consoles of machines: a client's connection goes on as the console's own bytes, from whichever host the machine runs on.
+//! Proxies a client's connection to a VM's console, on whichever host the VM runs.
 //!
-//! Agents offer consoles as sockets in a folder (`hafen_ocf::consoles`). Between hosts the bytes go over the port between
-//! hosts; in a lab, whose hosts share a folder, over a socket there. Whoever asks was judged by the daemon that he asked.
+//! Agents offer consoles as sockets in a folder (`hafen_ocf::consoles`). Between hosts, the data goes over the peer port, or in a
+//! lab over a socket in the hosts' shared folder. Only the daemon that the client connects to checks its rights.
 //!
-//! A session with a host's hypervisor goes the same way, and ends at a process of its own (`hafen_ocf::hypervisor`).
+//! A session with a host's hypervisor takes the same path, and ends at a helper process (`hafen_ocf::hypervisor`).
 
 use std::io;
 use std::os::fd::OwnedFd;
@@ -26,35 +26,34 @@ use tokio::time::timeout;
 
 use crate::config::{BusConfig, DaemonConfig};
 
-/// Consoles that other hosts use at a time.
+/// Limit of concurrent console connections from other hosts.
 const CONSOLES_MAXIMUM: usize = 64;
-/// How long it may take until a console is connected.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Who takes nothing for this long is cut off: the machine waits for its serial port meanwhile.
+/// A side that accepts no data for this long is disconnected, because the VM blocks on its serial port meanwhile.
 const STALL_TIMEOUT: Duration = Duration::from_secs(10);
-/// No question and no answer between hosts is longer.
+/// Size limit of a request or reply line.
 const LINE_BYTES_MAXIMUM: u64 = 4096;
 
-/// What one host asks of another: a line of JSON. The answer is one, too: `Result<(), Failure>`.
+/// A request from one host to another, as a line of JSON. The reply is a line with a `Result<(), Failure>`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 struct Wanted {
     resource: String,
-    /// None: a session with the hypervisor.
+    /// `None` requests a session with the hypervisor.
     kind: Option<ConsoleKind>,
 }
 
-/// Where the consoles of this host and of others are.
+/// Connects to consoles on this host and on others.
 #[derive(Debug, Clone)]
 pub(crate) struct Consoles {
     host: String,
-    /// Those of this host.
+    /// Folder of this host's console sockets.
     folder: PathBuf,
     /// The folder that all hosts of a lab share.
     lab: Option<PathBuf>,
 }
 
 impl Consoles {
-    /// Those that this configuration leads to. In a lab other hosts are let in from here on.
+    /// Sets up console access from the configuration. In a lab, also starts listening for other hosts.
     pub(crate) fn start(config: &DaemonConfig) -> Self {
         let lab = match &config.bus {
             BusConfig::Local { hub } => hub.parent().map(Path::to_owned),
@@ -106,7 +105,7 @@ impl Consoles {
     }
 }
 
-/// A stream to another host, over the port between hosts.
+/// Opens a stream to another host's peer port.
 async fn connect(name: &str) -> io::Result<BoxStream> {
     let name = name.to_owned();
     let found = tokio::task::spawn_blocking(move || {
@@ -127,7 +126,7 @@ async fn connect(name: &str) -> io::Result<BoxStream> {
     Err(last)
 }
 
-/// A console of this host.
+/// Connects to a console or to the hypervisor on this host.
 async fn here(folder: &Path, wanted: &Wanted) -> Result<BoxStream, Failure> {
     let failure =
         |kind: &str, message, mend: &str| Failure { kind: kind.to_owned(), message, mend: mend.to_owned() };
@@ -155,10 +154,10 @@ async fn here(folder: &Path, wanted: &Wanted) -> Result<BoxStream, Failure> {
     }
 }
 
-/// Starts the process of a session. It ends with the stream.
+/// Starts the helper process for a hypervisor session. It exits when the stream is closed.
 pub(crate) fn hypervisor() -> io::Result<UnixStream> {
     let (ours, theirs) = std::os::unix::net::UnixStream::pair()?;
-    // After an upgrade this is still the daemon's own release.
+    // Even after an upgrade, this path is the daemon's own release.
     let mut command = Command::new("/proc/self/exe");
     command.arg0("hafen").arg("hypervisor").env("PATH", hafen_agents::TOOL_PATH).stderr(Stdio::null());
     let mut child =
@@ -168,7 +167,7 @@ pub(crate) fn hypervisor() -> io::Result<UnixStream> {
     UnixStream::from_std(ours)
 }
 
-/// The console of a guest of libvirt or xl, or why it has none.
+/// Connects to the console of a libvirt or xl VM. The inner error is the reason why it has none.
 async fn of_guest(resource: &str, kind: ConsoleKind) -> io::Result<Result<UnixStream, String>> {
     let mut stream = hypervisor()?;
     send(&mut stream, &Question::Console(resource.to_owned(), kind)).await?;
@@ -188,13 +187,13 @@ async fn accept(listener: UnixListener, folder: PathBuf) {
     loop {
         match listener.accept().await {
             Ok((stream, _)) => guests.serve(stream),
-            // Out of file descriptors: some connection will end.
+            // Out of file descriptors. Wait for a connection to close.
             Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
         }
     }
 }
 
-/// Other hosts at the consoles of this one.
+/// Serves this host's consoles to other hosts.
 pub(crate) struct Guests {
     folder: PathBuf,
     places: Arc<Semaphore>,
@@ -205,7 +204,7 @@ impl Guests {
         Self { folder, places: Arc::new(Semaphore::new(CONSOLES_MAXIMUM)) }
     }
 
-    /// Connects another host to the console that it names. Without a place it is closed.
+    /// Connects another host to the console that it requests. Closes the stream if [`CONSOLES_MAXIMUM`] is reached.
     pub(crate) fn serve(&self, mut stream: impl ByteStream + 'static) {
         let Ok(place) = Arc::clone(&self.places).try_acquire_owned() else { return };
         let folder = self.folder.clone();
@@ -231,7 +230,7 @@ pub(crate) async fn send<T: Serialize>(stream: &mut (impl AsyncWrite + Unpin), w
     stream.flush().await
 }
 
-/// A line. It is read byte by byte: what follows belongs to the console.
+/// Reads one line of JSON. It reads byte by byte, because the data after the line belongs to the console.
 pub(crate) async fn receive<T: for<'a> Deserialize<'a>>(
     stream: &mut (impl AsyncRead + Unpin),
 ) -> io::Result<T> {
@@ -244,7 +243,7 @@ pub(crate) async fn receive<T: for<'a> Deserialize<'a>>(
     }
 }
 
-/// Carries bytes both ways, until one side ends or takes nothing any more.
+/// Copies data in both directions, until one side closes or stalls.
 pub(crate) async fn carry(one: impl ByteStream, other: impl ByteStream) {
     let (one_reads, one_writes) = tokio::io::split(one);
     let (other_reads, other_writes) = tokio::io::split(other);

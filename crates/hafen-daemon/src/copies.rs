@@ -1,6 +1,7 @@
-//! Carries out the node's search for foreign copies: listings, pauses and repeated probes. It decides nothing.
+//! Runs the node's search for copies of resources that Hafen did not start: listings, pauses and repeated probes. It makes no
+//! decisions.
 //!
-//! The probes do not go through the executor. It runs one operation of a resource at a time, so a probe that hangs would delay a stop.
+//! The probes bypass the executor. That runs one operation per resource at a time, so a hung probe would delay a stop.
 
 use std::io;
 use std::path::Path;
@@ -24,13 +25,14 @@ use crate::executor::equip_operation;
 /// A host without these has neither libvirt's QEMU driver nor Xen.
 const HYPERVISOR_FOLDERS: [&str; 2] = ["/run/libvirt/qemu", "/proc/xen/capabilities"];
 
-/// The event loop's end. The node has one listing and one probe open at most, and one pause for each foreign copy, which limits the queues.
+/// The event loop's handle of the search. The queues are bounded because the node has at most one listing, one probe, and one
+/// pause per foreign copy pending.
 pub(crate) struct CopySearch {
     agents: Agents,
     requests: mpsc::UnboundedSender<Question>,
     sender: mpsc::UnboundedSender<CopyResult>,
     pub(crate) results: mpsc::UnboundedReceiver<CopyResult>,
-    /// The digest of the configuration whose VMs the helper has.
+    /// Digest of the configuration whose VMs were last sent to the helper.
     digest: String,
     /// Dropping it kills the probe.
     probe: Option<oneshot::Sender<()>>,
@@ -70,7 +72,7 @@ impl CopySearch {
     }
 }
 
-/// The exit status of a probe that ended by itself.
+/// Runs a probe, and returns its exit status. `None` if it could not start, timed out or was killed.
 async fn probe(agents: &Agents, order: &Execute, cancelled: oneshot::Receiver<()>) -> Option<i32> {
     let mut operation = hafen_dispatch::to_operation(order).ok()?;
     equip_operation(&mut operation);
@@ -87,7 +89,7 @@ async fn probe(agents: &Agents, order: &Execute, cancelled: oneshot::Receiver<()
     tokio::select! {
         outcome = &mut end => (outcome.status == OpStatus::Done).then(|| outcome.rc.0.into()),
         _ = cancelled => {
-            // The agent is not reaped yet, so the group's id is still its own.
+            // The agent is not reaped yet, so its process group ID cannot have been reused.
             let _ = hafen_sys::kill_group(group, Signal::KILL);
             end.await;
             None
@@ -100,7 +102,7 @@ async fn probe(agents: &Agents, order: &Execute, cancelled: oneshot::Receiver<()
 struct Helper {
     stream: Option<BufReader<UnixStream>>,
     vms: Vec<WatchedVm>,
-    /// Whether the process has `vms`.
+    /// Whether the process has received the current `vms`.
     is_current: bool,
 }
 
@@ -137,7 +139,8 @@ impl Helper {
             || HYPERVISOR_FOLDERS.iter().any(|path| Path::new(path).exists())
     }
 
-    /// Without a timeout: the process has its own, and one that hangs in the kernel must not be joined by more.
+    /// Sends a request and waits for the reply, without a timeout. The helper has its own, and if it hangs in the kernel, no
+    /// further helpers must pile up.
     async fn ask<T: DeserializeOwned>(&mut self, request: &Question) -> Result<T, String> {
         self.exchange(request).await.unwrap_or_else(|error| Err(error.to_string()))
     }

@@ -1,4 +1,5 @@
-//! Publishes the dangers on this host in an attribute, so that every host shows them and alerts report them.
+//! Publishes this host's dangers (conditions that can let a resource run twice) in a transient attribute, so that every host
+//! shows them and alerts report them.
 
 use std::thread;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use hafen_setup::{Host, Paths, surroundings};
 
 const INTERVAL: Duration = Duration::from_secs(10);
 
-/// The dangers on the other hosts, and what is wrong with VMs.
+/// Returns warnings for the dangers on the other hosts, and for problems of VMs.
 pub(crate) fn warnings(report: &StatusReport) -> Vec<String> {
     let members = report.hosts.iter().filter(|host| host.is_member());
     let others = members.clone().filter(|host| host.name != report.host);
@@ -19,7 +20,7 @@ pub(crate) fn warnings(report: &StatusReport) -> Vec<String> {
     dangers.chain(of_vms.map(str::to_owned)).collect()
 }
 
-/// Tells the cluster the dangers on this host, unless it knows them.
+/// Publishes this host's dangers, unless the attribute is up to date.
 fn publish(host: &Host, dangers: &[String]) -> Result<(), Failure> {
     let mut client = Client::connect(&host.paths.daemon_socket(), INTERVAL)?;
     let status = client.status()?;

@@ -1,60 +1,47 @@
-//! Why a daemon cannot go on.
+//! The errors that end the daemon.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// An error that ends the daemon. Its text says what was wrong, where, and what to do.
+/// An error that ends the daemon. Its message gives the cause, the location and the next step.
 #[derive(Debug, thiserror::Error)]
 pub enum DaemonError {
     /// The port of a remote node cannot be opened.
     #[error("{0}")]
     Remote(String),
-    /// The system refused something.
+    /// A system call failed.
     #[error("cannot {what} {path}: {source}")]
     System {
-        /// What was tried.
+        /// The attempted action, as a verb for the message.
         what: &'static str,
-        /// On what.
         path: PathBuf,
-        /// What the system said.
         source: io::Error,
     },
-    /// The configuration file is wrong.
+    /// The configuration file is invalid.
     #[error("{path}: {detail}")]
-    Config {
-        /// The file.
-        path: PathBuf,
-        /// What is wrong in it, and how it should be.
-        detail: String,
-    },
-    /// Another daemon of this host runs.
+    Config { path: PathBuf, detail: String },
+    /// Another daemon is running on this host, and holds this lock file.
     #[error("a daemon of this host runs already (it holds {0}): stop it first")]
     Running(PathBuf),
-    /// Pacemaker was there first.
+    /// Pacemaker is already running on this host.
     #[error(
         "Pacemaker runs on this host, and both would start the same resources: put it in maintenance mode, then stop it"
     )]
     Pacemaker,
-    /// This run cannot go on, and a new one can.
+    /// This run cannot continue, but a restarted daemon can.
     #[error("the daemon has to be started again: {0}")]
     Ended(String),
-    /// Who the cluster's hosts are is not known, or this host is none of them.
+    /// The host list is unavailable, or does not include this host.
     #[error("{0}")]
     Hosts(String),
-    /// The port between hosts cannot be opened.
+    /// The peer port cannot be opened.
     #[error("port {port} between hosts cannot be opened: {source}")]
-    Port {
-        /// The port.
-        port: u16,
-        /// What the system said.
-        source: io::Error,
-    },
-    /// What is stored or configured makes no node.
+    Port { port: u16, source: io::Error },
+    /// The node cannot be created from the stored state and the settings.
     #[error("the cluster's state in {path} cannot be used: {detail}")]
     State {
-        /// The store.
+        /// The store's folder.
         path: PathBuf,
-        /// Why.
         detail: String,
     },
 }

@@ -1,4 +1,6 @@
-//! The link to the executor: finds it, starts one where none is there, and connects again when it is lost.
+//! The daemon's link to the executor. The executor outlives the daemon, so the link connects to a running one, starts one only if
+//! that fails, and reconnects after a loss. Each request is tagged with its connection, and is dropped if that has ended, so a
+//! new executor never gets a stale one. An executor that stays silent is killed and replaced, because it would monitor nothing.
 
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
@@ -14,26 +16,26 @@ use hafen_sys::{CommandHooks, PidFd, Signal};
 use tokio::net::UnixStream;
 use tokio::sync::mpsc;
 
-/// Requests that wait for the executor, at most.
+/// Capacity of the queue of requests for the executor.
 pub(crate) const ORDERS_MAXIMUM: usize = 256;
-/// Events that wait for the loop, at most.
+/// Capacity of the queue of events for the event loop.
 const EVENTS_MAXIMUM: usize = 256;
-/// The pause between two tries to connect; every tenth failure starts another executor.
+/// Delay between two attempts to connect.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
-/// So many tries belong to one started executor: it needs some time until it listens.
+/// Number of attempts to connect before another executor is started. An executor needs some time until it listens.
 const TRIES_PER_START: u32 = 100;
-/// The time between two pings.
 const PING_INTERVAL: Duration = Duration::from_secs(5);
-/// An executor that is silent for so many intervals hangs. They are counted, so that a host that stood still loses only one.
+/// An executor that is silent for this many ping intervals counts as hung. Intervals are counted instead of time, so a stall of
+/// the whole host costs only one.
 const SILENT_INTERVALS_MAXIMUM: u32 = 5;
 
-/// A request, with the number of the connection that it is meant for: what was meant for a lost one is not sent.
+/// A request, with the number of the connection that it is for. It is dropped if that connection has ended.
 pub(crate) struct Order {
     pub(crate) connection: u64,
     pub(crate) request: wire::Request,
 }
 
-/// The loop's end of the link.
+/// The event loop's end of the link.
 pub(crate) struct Link {
     pub(crate) orders: mpsc::Sender<Order>,
     pub(crate) events: mpsc::Receiver<LinkEvent>,
@@ -56,14 +58,15 @@ struct Task {
     command: Vec<String>,
     orders: mpsc::Receiver<Order>,
     events: mpsc::Sender<LinkEvent>,
-    /// The executor that this daemon started, to be reaped when it ends.
+    /// The executor that this daemon started, kept for reaping.
     child: Option<Child>,
     connection: u64,
-    /// The intervals since the executor last said anything.
+    /// Number of ping intervals since the executor's last message.
     silence: Arc<AtomicU32>,
 }
 
-/// Kills an executor that listens and does not answer. It monitors nothing, and the next one goes on from its journal.
+/// Kills an executor that listens but does not reply. A hung executor monitors nothing, and the next one resumes from its
+/// journal.
 async fn end_when_hung(socket: PathBuf, silence: Arc<AtomicU32>) {
     loop {
         tokio::time::sleep(PING_INTERVAL).await;
@@ -82,14 +85,15 @@ async fn end_when_hung(socket: PathBuf, silence: Arc<AtomicU32>) {
     }
 }
 
-/// Adds to a bundle's container what it needs of this host.
+/// Applies [`equip_operation`] if the request is an operation.
 fn equip(request: &mut wire::Request) {
     if let wire::Request::Execute(operation) = request {
         equip_operation(operation);
     }
 }
 
-/// The same for an operation.
+/// Adapts an operation on a bundle's container to this host: mounts `hafen` into it and, on start, limits the size of its folder
+/// in `/run`.
 pub(crate) fn equip_operation(operation: &mut wire::Operation) {
     if let Some(node) = operation.meta.get(BUNDLE_NODE)
         && let Ok(program) = std::env::current_exe()
@@ -104,7 +108,7 @@ pub(crate) fn equip_operation(operation: &mut wire::Operation) {
     }
 }
 
-/// The loop is gone: so is the link.
+/// The event loop has ended, so the link ends too.
 struct LoopGone;
 
 impl Task {
@@ -140,7 +144,7 @@ impl Task {
         }
     }
 
-    /// Starts an executor in a session of its own. Where one runs already, the new one ends by itself.
+    /// Starts an executor in its own session. If one is already running, the new one exits.
     fn start_executor(&mut self) {
         if let Some(child) = &mut self.child {
             let _ = child.try_wait();
@@ -154,7 +158,7 @@ impl Task {
         }
     }
 
-    /// Serves one connection. Why it ended.
+    /// Serves one connection, and returns the reason why it ended.
     async fn serve(
         &mut self,
         mut sender: RequestSender,
@@ -175,7 +179,7 @@ impl Task {
                     equip(&mut request);
                     (connection == self.connection).then_some(request)
                 }
-                // Executors of all releases answer this, and it changes nothing.
+                // The ping: a request that has no effect, and that executors of all releases answer.
                 _ = pings.tick() => Some(wire::Request::CancelRecurring { resource: String::new(), task: String::new(), interval_ms: 0 }),
                 event = receiver.receive() => {
                     self.silence.store(0, Ordering::Relaxed);

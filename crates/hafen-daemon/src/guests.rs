@@ -1,5 +1,5 @@
-//! The daemon's work on guests beside the node, each part in a thread: it stores changes of this host's disks, reports how its guests differ
-//! from their definitions, and as the coordinator checks all VMs on all hosts again.
+//! The daemon's background work on VMs, outside the node and each part in a thread. It stores changes to the disks of this host's
+//! VMs, and reports how those VMs differ from their definitions. On the coordinator, it also rechecks all VMs on all hosts.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
@@ -17,19 +17,20 @@ use hafen_vm::{DEFINITION, VmAgent, WatchedVm};
 
 use crate::config::DaemonConfig;
 
-/// The interval of the comparison with the definitions, and the timeout for the daemon's answers.
+/// Interval of the comparison with the definitions, and timeout for the daemon's replies.
 const INTERVAL: Duration = Duration::from_secs(30);
 /// All VMs are checked again after this time, even if nothing is known to have changed.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(300);
-/// The same after a failed check, and while a host lacks something that it may get at any moment.
+/// The shorter interval after a failed check, or while a host lacks something that it may get at any moment.
 const RECHECK_SOON: Duration = Duration::from_secs(30);
-/// The least pause between two checks. A large cluster waits this many times the length of the last one, unless its hosts have changed.
+/// Minimum pause between two checks. If the last check's duration times `RECHECK_PAUSE_FACTOR` is longer, that applies. A change
+/// of the hosts skips the pause.
 const RECHECK_PAUSE: Duration = Duration::from_secs(3);
 const RECHECK_PAUSE_FACTOR: u32 = 10;
-/// It exists where libvirt's QEMU driver has run.
+/// This folder exists if libvirt's QEMU driver has run.
 const LIBVIRT_FOLDER: &str = "/run/libvirt/qemu";
 
-/// Work in a thread, one run at a time.
+/// A job that runs in a thread, at most once at a time.
 struct Task<T>(Option<JoinHandle<Option<T>>>);
 
 impl<T: Send + 'static> Task<T> {
@@ -37,12 +38,13 @@ impl<T: Send + 'static> Task<T> {
         self.0.as_ref().is_some_and(|thread| !thread.is_finished())
     }
 
-    /// The result of the last run once it has ended: nothing inside if it has failed.
+    /// Takes the result of the last run. `None` if no run has ended, `Some(None)` if it failed.
     fn result(&mut self) -> Option<Option<T>> {
         self.0.take_if(|thread| thread.is_finished()).map(|thread| thread.join().ok().flatten())
     }
 
-    /// `origin` goes into the configuration's history. A colon in it would let `hafen config undo` take the change for a user's.
+    /// Starts a run. `origin` is recorded in the configuration's history. It must have no colon, or `hafen config undo` would
+    /// mistake the change for a user's.
     fn start(
         &mut self,
         socket: &Path,
@@ -53,7 +55,7 @@ impl<T: Send + 'static> Task<T> {
         let run = move || {
             let cluster =
                 Client::connect(&socket, INTERVAL).map(|client| Cluster::of_daemon(client).by(&origin));
-            // It is tried again, and the guests' monitors report a hypervisor that does not answer.
+            // A failure is only logged: the job is retried, and the VMs' monitors report an unresponsive hypervisor.
             cluster
                 .map_err(Failure::from)
                 .and_then(|mut cluster| work(&mut cluster))
@@ -64,7 +66,7 @@ impl<T: Send + 'static> Task<T> {
     }
 }
 
-/// What the last check of all VMs began with.
+/// Hashes of the hosts and the VMs' state, to detect changes since the last check of all VMs.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 struct Inputs {
     hosts: u64,
@@ -74,7 +76,7 @@ struct Inputs {
 pub(crate) struct GuestWatch {
     host: String,
     socket: PathBuf,
-    /// The configuration's digest, and its VMs of libvirt and Xen.
+    /// The configuration's digest, and its libvirt and Xen VMs.
     vms: (String, Vec<WatchedVm>),
     follower: Task<std::convert::Infallible>,
     comparison: Task<()>,
@@ -110,7 +112,7 @@ impl GuestWatch {
         }
     }
 
-    /// Begins the work that is due. It never waits.
+    /// Starts the jobs that are due. Never blocks.
     pub(crate) fn look(&mut self, node: &Node) {
         if !node.quorate() {
             return;
@@ -141,7 +143,7 @@ impl GuestWatch {
         let Some(status) = replica.hosts.get(&node.me().host).map(|record| &record.status) else { return };
         let reported =
             [GUESTS_DIFFER, GUESTS_BUSY].map(|name| status.attributes.get(name).cloned().unwrap_or_default());
-        // What was reported may just have been accepted.
+        // After a configuration change, compare at once: it may have accepted a reported difference.
         let is_due = Instant::now() >= self.compared.0
             || !reported[0].is_empty() && self.compared.1 != replica.digest();
         if !is_due || self.comparison.is_running() {

@@ -1,8 +1,8 @@
-//! Shell: a host's daemon. One event loop feeds one `Node` and carries out what comes out of it.
+//! Shell: a host's daemon. One event loop feeds inputs to one `Node` and executes its outputs.
 //!
-//! Nothing is decided here. The parts: `shell` (the loop), `storage` (effects on the disk, in order), `executor` (the link to
-//! the process that runs agents), `fencing` (fence agents of one fencing, one after the other), `clients` (the socket),
-//! `log` (events and saved inputs), `bus` (its engine), `memory` (what outlives this process but not this boot), `config`.
+//! The node and the dispatcher make the decisions. The main modules are `shell` (the loop), `storage` (ordered disk writes),
+//! `executor` (the link to the process that runs agents), `clients` (the socket), `log` (events and saved scheduler inputs),
+//! `bus` (opening the bus), `memory` (state that survives a daemon restart but not a reboot) and `config`.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 mod alerts;

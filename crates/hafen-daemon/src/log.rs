@@ -1,4 +1,5 @@
-//! The event log and the saved inputs of transitions: bounded, numbered, and never in the way of the loop.
+//! The event log and the saved scheduler inputs of transitions. Both are numbered and bounded, and a separate thread writes them,
+//! so they never block the event loop.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::{self, File};
@@ -16,20 +17,20 @@ use crate::times::Times;
 use crate::{changes, private};
 use tokio::sync::watch;
 
-/// Events that are kept in memory for clients.
+/// Number of events kept in memory for clients.
 const EVENTS_IN_MEMORY_MAXIMUM: usize = 4096;
-/// The log's file is renamed to `events.jsonl.1` when it is this long (1 MiB).
+/// The log file is rotated to `events.jsonl.1` at this size (1 MiB).
 const FILE_BYTES_MAXIMUM: u64 = 1 << 20;
-/// What waits to be written; more is left out of the file, and the file says so.
+/// Capacity of the writer's queue. Further items are not written, and an error is logged.
 const WAITING_MAXIMUM: usize = 512;
-/// Saved inputs that are kept (as Pacemaker's `pe-input-series-max`, within the bounds of a small store).
+/// Number of saved inputs to keep, like Pacemaker's `pe-input-series-max`, but sized for a small store.
 const INPUTS_MAXIMUM: usize = 100;
 
-/// The event log: what clients read, and the way into the file.
+/// The event log: recent events in memory for clients, and the queue to the writer thread.
 pub(crate) struct EventLog {
     shared: Arc<SharedEvents>,
     number: u64,
-    /// The numbers here of what the node has told, by its own count.
+    /// Maps the node's event numbers to the log's.
     told: BTreeMap<u64, u64>,
     times: Times,
     latest: watch::Sender<u64>,
@@ -40,7 +41,7 @@ pub(crate) struct EventLog {
 /// The events in memory, for the connections' tasks.
 pub(crate) struct SharedEvents(Mutex<VecDeque<Event>>);
 
-/// What is written to files.
+/// An item for the writer thread.
 enum Item {
     Event(Box<Event>),
     Input { number: u64, cib: Box<Cib>, absences: Absences, now_seconds: u64 },
@@ -52,7 +53,7 @@ impl SharedEvents {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// At most `count` events after a number, oldest first.
+    /// Returns at most `count` events with numbers above `number`, oldest first.
     pub(crate) fn after(&self, number: u64, count: usize) -> Vec<Event> {
         let events = self.locked();
         let first = events.partition_point(|event| event.number <= number);
@@ -61,7 +62,7 @@ impl SharedEvents {
 }
 
 impl EventLog {
-    /// Goes on with the log in this folder. A log that cannot be read begins anew.
+    /// Opens the log in this folder, and continues its numbering. Unreadable files and lines are skipped.
     pub(crate) fn open(folder: &Path) -> io::Result<Self> {
         let mut events = VecDeque::new();
         for name in ["events.jsonl.1", "events.jsonl"] {
@@ -83,12 +84,12 @@ impl EventLog {
         Ok(Self { shared, number, told: BTreeMap::new(), times, latest, writer, left_out: 0 })
     }
 
-    /// For a connection: the events, and the number of the latest one.
+    /// Returns the shared events and a watch on the latest event number, for client connections.
     pub(crate) fn reader(&self) -> (Arc<SharedEvents>, watch::Receiver<u64>) {
         (Arc::clone(&self.shared), self.latest.subscribe())
     }
 
-    /// Numbers an event, as well as those that led to it, and adds it.
+    /// Adds an event, after translating its number and those of its causes to the log's numbering.
     pub(crate) fn add(&mut self, mut event: Event) {
         self.number += 1;
         event.causes = event.causes.iter().filter_map(|cause| self.told.get(cause)).copied().collect();
@@ -110,18 +111,18 @@ impl EventLog {
         self.write(Item::Event(Box::new(event)));
     }
 
-    /// Saves the input of a transition, so that its decision can be made again later.
+    /// Saves a transition's scheduler input, so that the decision can be replayed.
     pub(crate) fn save_input(&mut self, number: u64, cib: Box<Cib>, absences: Absences, now_seconds: u64) {
-        // The writer makes the text. For a large cluster that would delay the first step of the plan.
+        // The writer thread serialises the CIB. For a large cluster, doing it here would delay the plan's first step.
         self.write(Item::Input { number, cib, absences, now_seconds });
     }
 
-    /// Keeps on record how the configuration changed.
+    /// Records a configuration change in the history.
     pub(crate) fn save_change(&mut self, change: Box<ConfigurationChanged>) {
         self.write(Item::Change(change));
     }
 
-    /// Adds to a status what the log knows: since when resources run, and how long their last starts and moves took.
+    /// Adds times from the log to a status reply: since when each resource runs, and how long its last start and migration took.
     pub(crate) fn complete(&self, reply: &mut Reply) {
         let Reply::Status(report) = reply else { return };
         for resource in &mut report.resources {
@@ -131,7 +132,7 @@ impl EventLog {
         }
     }
 
-    /// A slow or full disk costs entries of the file, never the loop's time.
+    /// Queues an item without blocking. A slow or full disk loses entries, but never delays the event loop.
     fn write(&mut self, item: Item) {
         match self.writer.try_send(item) {
             Ok(()) => {}
@@ -148,7 +149,7 @@ impl EventLog {
     }
 }
 
-/// The CIB with the time that the scheduler was told, as Pacemaker's tools expect it in a saved input.
+/// Serialises the CIB with the scheduler's time as `execution-date`, as Pacemaker's tools expect in a saved input.
 fn dated(mut cib: Cib, now_seconds: u64) -> String {
     let root = cib.root().node();
     cib.document_mut().set_attribute(root, "execution-date", &now_seconds.to_string());
@@ -198,7 +199,7 @@ fn save(folder: &Path, number: u64, xml: &str) -> io::Result<()> {
     known[..surplus].iter().try_for_each(|(_, path)| fs::remove_file(path))
 }
 
-/// The input of a transition that this host planned.
+/// Reads the saved input of a transition that this host planned.
 pub(crate) fn input(folder: &Path, number: u64) -> io::Result<String> {
     fs::read_to_string(input_path(folder, number))
 }
@@ -216,7 +217,7 @@ mod tests {
         Event { wall_ms: 1, host: word("host1"), kind: word("view"), text: word(text), ..Event::default() }
     }
 
-    /// Waits for the writer's thread, which ends when the log is dropped.
+    /// Waits until the writer thread has written `count` lines, and returns their number. 0 on a timeout.
     fn lines(path: &Path, count: usize) -> usize {
         for _ in 0..1000 {
             let found = fs::read_to_string(path).unwrap_or_default().lines().count();
@@ -245,7 +246,7 @@ mod tests {
         assert_eq!(shared.after(0, 1).len(), 1);
     }
 
-    /// The node counts from its start, and does not know what the daemon itself tells.
+    /// The node numbers its events from its own start, and does not see those that the daemon adds.
     #[test]
     fn causes_go_by_the_log_s_numbers() {
         let folder = tempfile::tempdir().expect("a folder");
@@ -282,7 +283,7 @@ mod tests {
     #[test]
     fn the_newest_inputs_are_kept() {
         let folder = tempfile::tempdir().expect("a folder");
-        // A daemon that was started anew counts from 1 again.
+        // A restarted daemon counts from 1 again.
         for number in (500..520).chain(1..=INPUTS_MAXIMUM as u64) {
             save(folder.path(), number, "<cib/>").expect("saved");
             let file = File::open(input_path(folder.path(), number)).expect("it is there");

@@ -1,4 +1,6 @@
-//! What outlives this process, but not this boot of the host.
+//! State that survives a restart of the daemon: the node's checkpoint and the incarnation number. The checkpoint is valid for one
+//! boot only, so it carries the boot ID and is ignored under another. The incarnation must always grow, because members use it to
+//! distinguish a daemon from its earlier runs.
 
 use std::fs;
 use std::io::{self, Write};
@@ -8,12 +10,12 @@ use hafen_protocol::{Incarnation, Now};
 
 use crate::private;
 
-/// Where the node's memory is kept, in the run folder.
+/// The node's checkpoint, in the run folder.
 const MEMORY_FILE: &str = "node-memory";
-/// The number of the last run, in the run folder and in the store.
+/// The last incarnation, in both the run folder and the store.
 const RUN_FILE: &str = "incarnation";
 
-/// The node's memory: a file on a file system that a boot empties, headed by the boot's id in case it is not emptied.
+/// The file with the node's checkpoint. A reboot empties its file system. In case it does not, the file begins with the boot ID.
 pub(crate) struct Memory {
     path: PathBuf,
     boot_id: String,
@@ -24,14 +26,14 @@ impl Memory {
         Self { path: run_dir.join(MEMORY_FILE), boot_id: boot_id.to_owned() }
     }
 
-    /// What an earlier run in this boot kept.
+    /// Returns the checkpoint of an earlier run in this boot, if there is one.
     pub(crate) fn load(&self) -> Option<Vec<u8>> {
         let bytes = fs::read(&self.path).ok()?;
         let end = bytes.iter().position(|byte| *byte == b'\n')?;
         (bytes[..end] == *self.boot_id.as_bytes()).then(|| bytes[end + 1..].to_vec())
     }
 
-    /// Replaces what is kept, all or nothing.
+    /// Replaces the checkpoint atomically.
     pub(crate) fn save(&self, bytes: &[u8]) -> io::Result<()> {
         let mut whole = Vec::with_capacity(self.boot_id.len() + 1 + bytes.len());
         whole.extend_from_slice(self.boot_id.as_bytes());
@@ -41,7 +43,7 @@ impl Memory {
     }
 }
 
-/// Writes a file beside the old one and renames it over it.
+/// Replaces a file atomically, by a rename. Does not sync.
 pub(crate) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let new = path.with_extension("new");
     let mut file = private::create(&new)?;
@@ -50,8 +52,8 @@ pub(crate) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     fs::rename(&new, path)
 }
 
-/// A number for this run that is higher than those of all earlier ones on this host, also when the date was set back: then
-/// the files know better. A store that is full or lost leaves the date.
+/// Returns an incarnation above those of all earlier runs on this host. It is the wall-clock time, unless the files have a higher
+/// number because the clock was set back. If the files are lost or could not be written, only the clock counts.
 pub(crate) fn next_incarnation(run_dir: &Path, store_dir: &Path, now: Now) -> Incarnation {
     let files = [run_dir.join(RUN_FILE), store_dir.join(RUN_FILE)];
     let last =

@@ -1,5 +1,5 @@
-//! The shell around [`hafen_operations::alerts::Notifier`]. The daemon's loop only passes on what it has at hand; a thread, which
-//! starts with the first target, does the rest.
+//! The shell around [`hafen_operations::alerts::Notifier`]. The daemon's loop only forwards data that it already has. A worker
+//! thread does the rest. It starts when the first alert target is configured.
 
 mod delivery;
 mod mail;
@@ -21,12 +21,12 @@ use self::worker::Item;
 use crate::config::DaemonConfig;
 use crate::log::EventLog;
 
-/// The loop's side of alerting. It never waits.
+/// The event loop's side of alerting. It never blocks.
 pub(crate) struct Notify {
     config: DaemonConfig,
     worker: Option<(SyncSender<Item>, Receiver<Event>)>,
     has_targets: bool,
-    /// This and the next two: what the worker was last told.
+    /// This field and the next two hold the values last sent to the worker.
     digest: String,
     role: Role,
     published: BTreeMap<String, String>,
@@ -38,12 +38,12 @@ impl Notify {
         Self { config: config.clone(), worker: None, has_targets: false, digest, role, published }
     }
 
-    /// Whether the worker had room for it.
+    /// Sends an item to the worker. Returns false if there is no worker or its queue is full.
     fn send(&self, item: Item) -> bool {
         self.worker.as_ref().is_some_and(|(items, _)| items.try_send(item).is_ok())
     }
 
-    /// Tells the worker what has changed, and logs its events.
+    /// Sends changes to the worker, and logs its events.
     pub(crate) fn exchange(&mut self, node: &Node, log: &mut EventLog) {
         let replica = node.replica();
         if self.digest != replica.digest() {
@@ -85,7 +85,7 @@ impl Notify {
         }
     }
 
-    /// Passes on an event of the node if it is a failure.
+    /// Forwards a node's event to the worker if it reports a failure.
     pub(crate) fn event(&self, node: &Node, event: &Event) {
         if self.has_targets
             && let Some(signal) = signal(node.replica(), event)
@@ -100,7 +100,7 @@ fn signal(replica: &Replica, event: &Event) -> Option<Signal> {
     let host = event.about_host.clone()?;
     match event.kind.as_str() {
         "result" if event.result == Some(EventResult::Failed) => {
-            // A probe that finds a running resource has an unexpected result, too.
+            // A probe that finds a running resource also counts as failed, and needs no alert.
             let is_probe = event.operation.as_deref() == Some("monitor") && event.interval_ms.is_none();
             Some(Signal::ResourceFailed { resource: event.resource.clone().filter(|_| !is_probe)?, host })
         }

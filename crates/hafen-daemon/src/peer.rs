@@ -1,7 +1,7 @@
-//! The port between hosts: requests of other hosts and of hosts that want to join, and the bus's streams, over TLS.
+//! The peer port. It carries the bus's streams, and requests from other hosts and joining hosts, over TLS.
 //!
-//! A daemon whose certificates are missing, or whose port is taken, runs on without: its cluster is more important than its
-//! administration. It says so once, and tries again.
+//! If the certificates are missing or the port is in use, the daemon runs without it, because running the cluster matters more
+//! than administering it. It logs the error once, and retries.
 
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -19,17 +19,16 @@ use tokio::sync::mpsc;
 
 use crate::consoles::Guests;
 
-/// Between two tries to open the port.
+/// Delay between two attempts to open the port.
 const RETRY: Duration = Duration::from_secs(2);
 
-/// Where the certificates are and which port it is.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct PeerSettings {
-    /// Certificates and keys.
+    /// Folder of the certificates and keys.
     pub(crate) pki_dir: PathBuf,
-    /// The port of all hosts of the cluster.
+    /// The same on all hosts of the cluster.
     pub(crate) port: u16,
-    /// Where agents offer consoles.
+    /// Folder of the console sockets that agents offer.
     pub(crate) consoles: PathBuf,
 }
 
@@ -43,8 +42,7 @@ impl Default for PeerSettings {
     }
 }
 
-/// Opens the port, as a task of the current runtime, and gives the bus its streams. The port is closed when the streams are
-/// dropped.
+/// Opens the port in a task of the current runtime, and returns the streams for the bus. Dropping them closes the port.
 pub(crate) fn open(settings: &PeerSettings) -> Streams {
     let (sender, accepted) = mpsc::channel(ACCEPTED_MAXIMUM);
     let handler: Arc<dyn Handler> =
@@ -97,7 +95,7 @@ async fn listen(settings: &PeerSettings, handler: &Arc<dyn Handler>) -> Result<P
     let both: SocketAddr = (Ipv6Addr::UNSPECIFIED, settings.port).into();
     match PeerPort::open(&credentials, &[both], Arc::clone(handler)).await {
         Ok(port) => Ok(port),
-        // A system without IPv6.
+        // Fall back to IPv4 on a system without IPv6.
         Err(_) => {
             let v4: SocketAddr = (Ipv4Addr::UNSPECIFIED, settings.port).into();
             PeerPort::open(&credentials, &[v4], Arc::clone(handler)).await
@@ -105,7 +103,7 @@ async fn listen(settings: &PeerSettings, handler: &Arc<dyn Handler>) -> Result<P
     }
 }
 
-/// Streams over TLS: both ends know by certificates who the other is.
+/// Streams over TLS. Both ends authenticate with certificates.
 #[derive(Debug)]
 struct TlsTransport {
     settings: PeerSettings,
@@ -127,7 +125,7 @@ impl StreamTransport for TlsTransport {
     }
 }
 
-/// Read anew for each connection: certificates may have been restored meanwhile, and connections are few.
+/// Loads the certificates for each connection. They may have been restored meanwhile, and connections are rare.
 fn connector(pki_dir: &Path) -> Result<StreamConnector, SetupError> {
     StreamConnector::new(&Credentials::load(pki_dir)?)
 }

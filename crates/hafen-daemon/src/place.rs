@@ -1,6 +1,8 @@
-//! Whether this host is still of its cluster: a host that was off while others were removed or came, or that was removed itself, learns
-//! it from the others and not from a ring that never forms. Removed hosts that come back together may have the old majority: they
-//! begin nothing.
+//! Checks whether this host is still a member of its cluster. A host that was off while hosts were added or removed has an old
+//! corosync.conf, and would wait for a ring that never forms. So it asks the other hosts. A host that learns of its own removal
+//! starts nothing, because removed hosts that return together may have a majority of the old list.
+//!
+//! Also starts the daemon's other background checks, and adds their findings to the status.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -17,20 +19,20 @@ use hafen_setup::{Host, Paths, SetupError, facts, migration, ring_check, surroun
 use crate::config::{BusConfig, DaemonConfig};
 use crate::{clock, dangers};
 
-/// The first looks after the daemon's start come in this distance: Corosync cannot join with an old file.
+/// Initial interval of the membership check. It is short because Corosync cannot join with an old corosync.conf.
 const FIRST_INTERVAL: Duration = Duration::from_secs(1);
-/// No pause is longer.
+/// The interval doubles up to this limit.
 const INTERVAL_MAXIMUM: Duration = Duration::from_secs(30);
-/// Between two looks while something is wrong: this host has no ring, since Corosync is kept from starting, or a link is lost.
+/// Interval of the checks while something is wrong: this host is alone, outdated or kept out of the ring, or a link is down.
 const ALONE_INTERVAL: Duration = Duration::from_secs(3);
 
-/// How often the links are looked at while nothing is wrong with them.
+/// Interval of the link checks while all links are up.
 const LINKS_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Interval of the check for an interrupted switch of Corosync's key.
 const KEY_INTERVAL: Duration = Duration::from_secs(2);
 
-/// What a look into the cluster found last.
+/// The latest findings of the background checks.
 #[derive(Debug, Clone)]
 pub(crate) struct Watch {
     place: Arc<Mutex<Place>>,
@@ -39,21 +41,21 @@ pub(crate) struct Watch {
     started: Instant,
 }
 
-/// How this host's links are.
+/// The state of this host's Corosync links, and other local findings.
 #[derive(Debug, Default)]
 struct Links {
-    /// What is lost of the redundant links and the quorum device, and who stays out for the network.
+    /// Warnings about lost redundant links, the quorum device, and hosts that stay out of the ring because of the network.
     lost: Vec<String>,
-    /// What else on this host is in the way.
+    /// Warnings about other conditions on this host.
     surroundings: Vec<String>,
     /// Whether other hosts may still run Pacemaker.
     switching_over: bool,
-    /// The links to each host, by its number.
+    /// The links to each host, by node ID and link number.
     to: BTreeMap<u32, BTreeMap<u8, LinkReport>>,
 }
 
 impl Links {
-    /// Takes in how the links are now.
+    /// Records the current state of the links.
     fn see(&mut self, states: &[LinkState], now_ms: u64) {
         self.to.retain(|to, _| states.iter().any(|state| state.to == *to));
         for LinkState { link, to, connected } in states.iter().copied() {
@@ -65,13 +67,13 @@ impl Links {
 }
 
 impl Watch {
-    /// Looks from now on, in a thread that ends with the process. Only hosts on Corosync with certificates can ask others.
+    /// Starts the checks, in threads that end with the process. Only a host with Corosync and certificates can query the others.
     pub(crate) fn start(config: &DaemonConfig) -> Self {
         let place = Arc::new(Mutex::new(Place::Among));
         let mut watch = Self { place, links: Arc::default(), looker: None, started: Instant::now() };
         if matches!(config.bus, BusConfig::Corosync { plain_streams: false }) {
             let found = watch.clone();
-            // Without the thread only this help is missing.
+            // If a thread cannot be started, only its check is missing.
             let thread = thread::Builder::new().name("place".to_owned()).spawn(move || found.look());
             watch.looker = thread.ok().map(|thread| thread.thread().clone());
             let offering = watch.clone();
@@ -94,18 +96,18 @@ impl Watch {
         watch
     }
 
-    /// Has the next look come soon: something is wrong.
+    /// Triggers the next membership check at once.
     pub(crate) fn hurry(&self) {
         if let Some(looker) = &self.looker {
             looker.unpark();
         }
     }
 
-    /// Offers this host's corosync.conf to the others, and has a newly received offer handled at once.
+    /// Offers this host's corosync.conf to the others, and triggers a membership check when a new offer arrives.
     fn send_offers(&self) {
         let (mut sender, mut handled) = (offer::Sender::default(), None);
         loop {
-            // The other thread reports a configuration that cannot be read.
+            // The membership check reports an unreadable configuration.
             let _ = Host::this(Paths::default()).and_then(|host| sender.send(&host));
             let pending = offer::pending(&Paths::default());
             if pending.is_some() && pending != handled {
@@ -116,12 +118,14 @@ impl Watch {
         }
     }
 
-    /// The time by which every reachable host has offered its corosync.conf to this daemon. None if hosts send no offers.
+    /// Returns the time by which every reachable host has offered its corosync.conf to this daemon. `None` if hosts send no
+    /// offers.
     pub(crate) fn offers_due(&self) -> Option<tokio::time::Instant> {
         self.looker.as_ref().map(|_| (self.started + offer::ARRIVAL_TIMEOUT).into())
     }
 
-    /// Why the host list of this status must not be used to proceed without a host, if it is known to be out of date.
+    /// Returns the reason if the report's host list is known to be out of date. Such a list must not be used for
+    /// `proceed-without`.
     pub(crate) fn outdated(&self, report: &StatusReport) -> Option<Outdated> {
         self.looker.as_ref()?;
         let place = *self.place.lock().unwrap_or_else(PoisonError::into_inner);
@@ -159,12 +163,12 @@ impl Watch {
         }
     }
 
-    /// Whether the others say that this host was removed.
+    /// Whether the other hosts report that this host was removed.
     pub(crate) fn is_removed(&self) -> bool {
         *self.place.lock().unwrap_or_else(PoisonError::into_inner) == Place::Removed
     }
 
-    /// Adds what was found to an answer.
+    /// Adds the findings to a status reply. Other replies pass unchanged.
     pub(crate) fn complete(&self, reply: Reply) -> Reply {
         match reply {
             Reply::Status(mut report) => {
@@ -236,7 +240,8 @@ fn look_at_links(links: &Mutex<Links>) {
     }
 }
 
-/// What is known after another look: whoever said that this host was removed may be off by now.
+/// Merges a new finding into the known state. `Removed` persists while no host confirms the membership, because the host that
+/// reported the removal may be off by now.
 fn after(known: Place, found: Place) -> Place {
     match (known, found) {
         (Place::Removed, Place::Alone | Place::Missing) => Place::Removed,
@@ -263,7 +268,7 @@ fn said(found: &Result<Place, SetupError>) -> String {
     }
 }
 
-/// What a host is told that runs resources although others went on without it.
+/// Warning on a removed host that still runs resources, although the others went on without it.
 const APART: &str = "Hosts that this one does not see went on without it: resources may run TWICE";
 
 fn with_place(mut report: StatusReport, place: Place) -> StatusReport {
@@ -271,10 +276,10 @@ fn with_place(mut report: StatusReport, place: Place) -> StatusReport {
         return report;
     }
     if report.resources.iter().any(|resource| !resource.hosts.is_empty()) {
-        // Two clusters: somebody has to decide which one stays.
+        // There are two clusters, and the operator has to decide which one stays.
         report.warnings.insert(0, format!("{APART}. {}", comeback::REMOVED));
     } else {
-        // What it waits for will not come.
+        // The node's own advice waits for hosts that will never return.
         report.waiting_for = Some("`hafen leave` on this host".to_owned());
         report.warnings = vec![comeback::REMOVED.to_owned()];
         report.advice = vec![Advice::Leave];
@@ -282,7 +287,7 @@ fn with_place(mut report: StatusReport, place: Place) -> StatusReport {
     report
 }
 
-/// Replaces the node's advice on quorum, which counts the hosts of an old list.
+/// Replaces the node's advice on quorum, which is based on an outdated host list.
 fn with_outdated_list(mut report: StatusReport, outdated: &Outdated) -> StatusReport {
     let advised: Vec<String> =
         report.hosts.iter().map(|host| Advice::ProceedWithout { host: host.name.clone() }.text()).collect();
@@ -295,7 +300,7 @@ fn with_outdated_list(mut report: StatusReport, outdated: &Outdated) -> StatusRe
     report
 }
 
-/// The node does not know that hosts without a daemon still run Pacemaker.
+/// Corrects the status during a switch-over. The node does not know that hosts without a daemon still run Pacemaker.
 fn in_switch_over(report: &mut StatusReport) {
     for host in report.hosts.iter_mut().filter(|host| host.state == "daemon lost") {
         host.reason = "it is not switched over from Pacemaker yet".to_owned();
@@ -306,7 +311,7 @@ fn in_switch_over(report: &mut StatusReport) {
                 ("unknown".to_owned(), "not all hosts have reported".to_owned());
         }
     }
-    // To end maintenance mode by hand would have those hosts fenced.
+    // Ending maintenance mode by hand would get those hosts fenced.
     for gap in report.protection.iter_mut().filter(|gap| gap.fix.contains(switch_over::MAINTENANCE)) {
         let warning = report.warnings.iter_mut().find(|warning| **warning == gap.to_string());
         gap.fix = "Switch all hosts over from Pacemaker, then run `hafen switch-over finish`".to_owned();
@@ -316,7 +321,7 @@ fn in_switch_over(report: &mut StatusReport) {
     }
 }
 
-/// What a host is told that waits for the network: advice on quorum would lead astray.
+/// Rewrites the status of a host that stays out of the ring because of the network. Advice on quorum would be misleading.
 fn staying_out(mut report: StatusReport, reason: &str) -> StatusReport {
     report.waiting_for = Some("the network between this host and the others".to_owned());
     report.warnings = vec![format!(
@@ -331,7 +336,7 @@ mod tests {
 
     use super::*;
 
-    /// Else removed hosts with the old majority would begin as soon as the one that went on is lost.
+    /// Otherwise removed hosts with the old majority would start resources as soon as the remaining host is lost.
     #[test]
     fn that_a_host_was_removed_is_known_until_another_host_counts_it() {
         for found in [Place::Alone, Place::Missing] {

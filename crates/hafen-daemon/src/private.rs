@@ -1,4 +1,4 @@
-//! Files that only their owner reads: what the daemon keeps holds the CIB, or parts of it, with its secrets.
+//! Opens files that only their owner can read. The daemon's files hold the CIB or parts of it, including secrets.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -7,17 +7,17 @@ use std::path::Path;
 
 const MODE: u32 = 0o600;
 
-/// An empty file in the place of what is there.
+/// Creates or truncates a file.
 pub(crate) fn create(path: &Path) -> io::Result<File> {
     closed(OpenOptions::new().write(true).create(true).truncate(true).mode(MODE).open(path)?)
 }
 
-/// A file to add to.
+/// Opens a file for appending, and creates it if needed.
 pub(crate) fn append(path: &Path) -> io::Result<File> {
     closed(OpenOptions::new().create(true).append(true).mode(MODE).open(path)?)
 }
 
-/// Takes the rights of others away from a file that an earlier version made.
+/// Removes the permissions of group and others, which a file from an earlier release may have.
 fn closed(file: File) -> io::Result<File> {
     let metadata = file.metadata()?;
     if metadata.is_file() && metadata.permissions().mode() & 0o077 != 0 {

@@ -1,4 +1,4 @@
-//! What an earlier release stored opens whole.
+//! Tests that all state stored by an earlier release can still be read.
 
 use std::fs;
 use std::process::Command;
@@ -13,7 +13,7 @@ use tempfile::TempDir;
 use crate::log::{self, EventLog};
 use crate::{DaemonConfig, clock, storage};
 
-/// A copy, because opening may write.
+/// Returns a copy of the sample, because opening it may write.
 fn sample() -> (TempDir, Paths) {
     let folder = tempfile::tempdir().unwrap();
     let source = concat!(env!("CARGO_MANIFEST_DIR"), "/samples/ce8a39a/.");
@@ -29,7 +29,7 @@ fn the_store_has_the_whole_configuration() {
     let files = storage::load(&paths.at(config.state_dir())).unwrap();
     let identity =
         Identity { host: HostId(1), uname: "host1".into(), incarnation: Incarnation(1), boot_id: "b".into() };
-    // This snapshot has no list of hosts. The daemon takes Corosync's then.
+    // This snapshot has no host list, so the daemon uses Corosync's.
     let nodes = Host::this(paths.clone()).unwrap().corosync_conf().unwrap().nodes();
     let settings = Settings {
         cluster: config.cluster,

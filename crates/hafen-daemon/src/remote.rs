@@ -1,5 +1,6 @@
-//! `hafen remote`: the daemon of a remote node, a guest node, or a bundle's container. It decides nothing. It hands the operations of one session, the one that
-//! connected last, to an executor as hosts have it.
+//! `hafen remote`: the daemon of a remote node, a guest node or a bundle's container. It makes no decisions, and passes
+//! operations to the same executor that hosts use. It accepts operations only from the session that connected last. Otherwise a
+//! host that has lost the connection could still start resources here.
 
 mod questions;
 
@@ -21,43 +22,43 @@ use self::questions::Questions;
 use crate::DaemonError;
 use crate::executor::{self, Link, Order};
 
-/// The session of a node that runs resources while its connection moves to another host.
+/// Placeholder session while the node runs resources and its connection moves to another host.
 const BETWEEN_HOSTS: &str = "-";
 
 struct Remote {
     port: RemotePort,
     link: Link,
-    /// The connection to the executor.
+    /// Number of the current connection to the executor.
     connection: Option<u64>,
     questions: Questions,
-    /// Whom it obeys; empty: nobody, and the cluster has nothing running here.
+    /// The session whose operations are accepted. Empty if there is none and the cluster runs nothing here.
     session: String,
-    /// Keeps the session for the next run of this daemon in the same boot.
+    /// Saves the session for the daemon's next run in the same boot.
     session_file: PathBuf,
-    /// Who waits for an operation, by transition key.
+    /// The calls that wait for an operation's result, by transition key.
     waiting: BTreeMap<String, oneshot::Sender<Answer>>,
-    /// The last call that had an operation of each resource.
+    /// For each resource, the number of the last call that ran an operation on it.
     last_calls: BTreeMap<String, u64>,
-    /// The resources whose last start found that something is not installed.
+    /// The resources whose last start failed with "not installed".
     not_installed: BTreeSet<String>,
-    /// Since when it wants to leave, in seconds since the Unix epoch.
+    /// The time of the shutdown request, in seconds since the Unix epoch.
     leaving: Option<u64>,
 }
 
-/// Runs the daemon until SIGTERM, and then until the cluster has stopped what runs here. Blocks.
+/// Runs the daemon until SIGTERM, and then until the cluster has stopped this node's resources. Blocks.
 ///
 /// # Errors
-/// When this machine has not joined a cluster, or its port or socket is taken.
+/// If this node has not joined a cluster, or its port or socket is in use.
 pub fn run(port: u16) -> Result<(), DaemonError> {
-    // The port comes first: a second daemon ends here.
+    // Open the port first, so that a second daemon fails here.
     runtime()?
         .block_on(async { serve(Remote::start(RemotePort::open(&Paths::default(), port).await)?).await })
 }
 
-/// Runs the daemon of a bundle's node, until its container stops. Blocks.
+/// Runs the daemon of a bundle's node until its container stops. Blocks.
 ///
 /// # Errors
-/// Outside of such a container.
+/// If called outside of such a container.
 pub fn run_in_container() -> Result<(), DaemonError> {
     runtime()?.block_on(async {
         if std::process::id() == 1 {
@@ -66,7 +67,7 @@ pub fn run_in_container() -> Result<(), DaemonError> {
                 .map_err(DaemonError::system("run", crate::bundles::PROGRAM));
         }
         let mut remote = Remote::start(RemotePort::open_in_container(&Paths::default()))?;
-        // No boot has made the folder for the state of agents.
+        // A container has no boot that would create the agents' state folder.
         let _ = fs::create_dir_all(hafen_agents::STATE_FOLDER);
         loop {
             remote.step(None).await;
@@ -121,7 +122,7 @@ impl Remote {
         })
     }
 
-    /// Handles the next call, event of the executor, or signal to leave.
+    /// Handles the next call, executor event or shutdown signal.
     async fn step(&mut self, leave: Option<&mut Signal>) {
         tokio::select! {
             Some((call, caller)) = self.port.calls.recv() => self.called(call, caller).await,
@@ -139,7 +140,7 @@ impl Remote {
         }
     }
 
-    /// An earlier session must not be obeyed again after a restart of this daemon, so the file comes first.
+    /// Switches to a session. The file is written first, so that a restarted daemon cannot accept an earlier session again.
     fn obey(&mut self, session: String) -> Answer {
         match hafen_sys::write_private(&self.session_file, session.as_bytes()) {
             Ok(()) => {
@@ -168,7 +169,7 @@ impl Remote {
             {
                 return caller.answer(&Answer::Disowned).await;
             }
-            // The host has no record of this node before it has heard the answer: no questions yet.
+            // Relay no requests yet: the host has no record of this node until it gets the reply.
             Call::Connect { session } => return caller.answer(&self.obey(session)).await,
             Call::Close { empty, .. } => {
                 return caller.answer(&self.obey(if empty { "" } else { BETWEEN_HOSTS }.to_owned())).await;
@@ -189,7 +190,7 @@ impl Remote {
         tokio::spawn(self.questions.clone().relay(caller, wish, answered));
     }
 
-    /// Hands an operation to the executor, or gives the reason why not.
+    /// Passes an operation to the executor. If it is refused, returns `sender` with the refusal.
     async fn begin(
         &mut self,
         order: &Execute,
@@ -198,7 +199,7 @@ impl Remote {
     ) -> Option<(oneshot::Sender<Answer>, Answer)> {
         let last = self.last_calls.entry(order.resource.clone()).or_default();
         let why = match to_operation(order) {
-            // The network may deliver a start that its host has given up after the stop that followed it.
+            // A start that its host has abandoned may arrive after the stop that followed it.
             _ if number < *last => "a later operation of this resource has overtaken it".to_owned(),
             _ if self.connection.is_none() => "its executor is starting".to_owned(),
             Err(why) => why,
@@ -212,8 +213,9 @@ impl Remote {
         Some((sender, Answer::Refused { why }))
     }
 
-    /// The exit status and `op-status` of an operation. What could not start because it is not installed has stopped: a guest is not
-    /// probed before its first start, and a failed stop would restart it again and again.
+    /// Returns an operation's exit status and `op-status`. If both a start and the following stop fail with "not installed", the
+    /// stop counts as successful. A guest node is not probed before its first start, and a failed stop would restart it again and
+    /// again.
     fn outcome(&mut self, result: &OperationResult) -> (i32, i32) {
         let is_missing = result.rc == i32::from(OcfExitCode::NOT_INSTALLED.0);
         let resource = &result.order.resource;
@@ -226,7 +228,7 @@ impl Remote {
         (result.rc, result.op_status)
     }
 
-    /// A result that nobody waits for is told again when its host calls again.
+    /// Handles an event of the executor. A result that no call waits for is reported again when its host repeats the call.
     async fn executor_event(&mut self, event: LinkEvent) {
         let (key, answer) = match event {
             LinkEvent::Connected { connection, results, .. } => {

@@ -1,4 +1,6 @@
-//! The loop: inputs in, outputs out, sleep until the node's next deadline.
+//! The daemon's event loop. It feeds inputs to the node, executes its outputs, and sleeps until the next deadline. Outputs are
+//! executed in order, and one whose queue is full holds back those behind it, because the node relies on that order. The loop
+//! itself must not wait for the store or the executor: the other members would count a silent daemon as hung.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -43,13 +45,13 @@ mod word;
 
 use settings::{executor_command, identity_and_settings};
 
-/// Outputs that are carried out before the next input gets its turn.
+/// Number of outputs that are executed before the next input is handled.
 const OUTPUTS_PER_TURN: usize = 512;
-/// How long an output waits when its receiver has no room.
+/// Delay before retrying an output whose queue was full.
 const BLOCKED_PAUSE: Duration = Duration::from_millis(2);
-/// How often the host's place, its VMs and the site are checked.
+/// Interval of the checks of this host's membership, its VMs and the site.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
-/// How long the executor may take to hear that its watchdog is not needed any more.
+/// Time that the executor gets to receive the request to disarm the watchdog.
 const RELEASE_PAUSE: Duration = Duration::from_millis(200);
 
 /// Runs a host's daemon until it has left the cluster. Blocks. `agents` must be those of its executor.
@@ -69,7 +71,7 @@ async fn serve(config: DaemonConfig, agents: Agents) -> Result<(), DaemonError> 
         hafen_sys::closed_folder(folder).map_err(DaemonError::system("create", folder))?;
     }
     let _lock = lock(&config)?;
-    // A daemon that is only replaced must go on: without it the host would be fenced.
+    // Refuse only the first start. A restarted daemon must continue even if Pacemaker runs, or the host would be fenced.
     let is_first = matches!(config.bus, BusConfig::Corosync { .. }) && !config.executor_socket().exists();
     if is_first && hafen_setup::surroundings::pacemaker_runs(&hafen_setup::Paths::default()) {
         return Err(DaemonError::Pacemaker);
@@ -100,7 +102,7 @@ async fn serve(config: DaemonConfig, agents: Agents) -> Result<(), DaemonError> 
     }
 }
 
-/// The next delivery; none ever while the bus is not open.
+/// Waits for the next delivery. Never completes while the bus is not open.
 async fn receive(bus: &mut Option<Bus>) -> Option<Delivery> {
     match bus {
         Some(bus) => bus.receiver.receive().await,
@@ -108,7 +110,7 @@ async fn receive(bus: &mut Option<Bus>) -> Option<Delivery> {
     }
 }
 
-/// Held as long as the daemon runs; the kernel lets it go however the daemon ends.
+/// Takes the lock that prevents a second daemon on this host. The kernel releases it however the daemon ends.
 fn lock(config: &DaemonConfig) -> Result<File, DaemonError> {
     let path = config.run_dir.join("daemon.lock");
     let file = hafen_sys::lock_file(&path).map_err(DaemonError::system("open the lock", &path))?;
@@ -122,9 +124,9 @@ fn lock(config: &DaemonConfig) -> Result<File, DaemonError> {
 struct Shell {
     node: Node,
     host: String,
-    /// Opened when the executor has said what it holds: a member that cannot greet holds up all others.
+    /// Opened only after the executor has reported its resources, because a member that cannot send its hello blocks all others.
     bus: Option<Bus>,
-    /// Until then: how to open it, and as whom.
+    /// The engine and member ID to open the bus with. `None` afterwards.
     engine: Option<(Engine, MemberId)>,
     storage: Storage,
     alerts: Alerts,
@@ -133,29 +135,29 @@ struct Shell {
     link: Link,
     dispatcher: Dispatcher,
     check_due: Instant,
-    /// What the host uses, now and then.
+    /// Periodic samples of the host's CPU and memory usage.
     usage: mpsc::Receiver<HostUsage>,
-    /// When to look how busy the host is.
+    /// Time of the next load sample.
     load_due: Instant,
-    /// Words of humans that a host is off, by the number of their request.
+    /// Operators' confirmations that a host is off, by request number. They wait for the fence devices' status.
     words: BTreeMap<u64, word::Word>,
-    /// Requests to proceed without a host that came right after the start, with their numbers.
+    /// `proceed-without` requests that came right after the start, with their numbers.
     deferred: Vec<(u64, word::Word)>,
     place: Watch,
     guests: GuestWatch,
     copies: CopySearch,
     site: SiteWatch,
-    /// What the node was told of this host's place.
+    /// The last value of `Input::Removed` that the node got.
     removed: bool,
-    /// Whether there was quorum at the last look.
+    /// Whether the node had quorum at the last check.
     quorate: bool,
     clients: mpsc::Receiver<ClientEvent>,
-    /// Who waits for an answer, with the number of its connection.
+    /// The clients that wait for a reply, by request number, each with its connection's number.
     askers: BTreeMap<u64, (u64, ReplyTo)>,
     last_request: u64,
     log: EventLog,
     memory: Memory,
-    /// An output whose receiver had no room.
+    /// An output whose queue was full.
     blocked: Option<Output>,
     leaving: leaving::Leaving,
     exit: Option<String>,
@@ -215,7 +217,7 @@ impl Shell {
         self.node.handle(clock::now(), input);
     }
 
-    /// What hosts tell of the site is logged at once: one that announces a change of its network is gone a moment later.
+    /// Feeds a delivery to the node, and logs site events at once. A host that announces a network change is gone a moment later.
     fn deliver(&mut self, delivery: Delivery) {
         self.feed(Input::Bus(delivery));
         for (host, text) in self.site.events(&self.node) {
@@ -223,7 +225,7 @@ impl Shell {
         }
     }
 
-    /// When something is to be done without an input.
+    /// Returns the time at which the next timer is due.
     fn next_deadline(&self) -> Instant {
         let at_ms =
             self.node.poll_timeout().unwrap_or(u64::MAX).min(self.dispatcher.poll_timeout(&self.node));
@@ -254,7 +256,7 @@ impl Shell {
         self.resume_deferred(instant);
     }
 
-    /// The node hears whether this host was removed, and a loss of quorum is looked into.
+    /// Notifies the node if this host's removal status has changed, and triggers a membership check after a loss of quorum.
     fn look_at_place(&mut self) {
         let removed = self.place.is_removed();
         if std::mem::replace(&mut self.removed, removed) != removed {
@@ -266,10 +268,11 @@ impl Shell {
         }
     }
 
-    /// Carries out what the node wants. How long to wait before going on, when there is more than can be done now.
+    /// Executes the node's outputs. If some remain, returns how long to wait before continuing.
     fn drain(&mut self) -> Option<Duration> {
         for _ in 0..OUTPUTS_PER_TURN {
-            // An executor that hangs must not keep this host from speaking to the others, so its requests wait apart.
+            // Requests for the executor have their own queue, so that a hung executor cannot keep this host from sending on the
+            // bus.
             let pause = (!self.dispatch()).then_some(BLOCKED_PAUSE);
             let Some(output) = self.blocked.take().or_else(|| self.node.poll_output()) else { return pause };
             if let Some(output) = self.carry_out(output) {
@@ -280,12 +283,12 @@ impl Shell {
         Some(Duration::ZERO)
     }
 
-    /// Carries out one output, or gives it back when its receiver has no room.
+    /// Executes one output, or returns it if its queue is full.
     fn carry_out(&mut self, output: Output) -> Option<Output> {
         match self.dispatcher.handle_output(clock::now(), output)? {
             Output::Bus(transmission) => {
                 let sent = self.bus.as_mut().map(|bus| bus.sender.try_send(transmission));
-                // After the end of the bus the receiver says so too.
+                // If the bus has ended, the receiving side reports that.
                 if let Some(Err(BusError::Full(transmission))) = sent {
                     return Some(Output::Bus(transmission));
                 }
@@ -301,7 +304,7 @@ impl Shell {
         None
     }
 
-    /// Outputs that always have room.
+    /// Executes an output that cannot be blocked by a full queue.
     fn tell(&mut self, output: Output) {
         match output {
             Output::Remember(remembered) => {
@@ -321,7 +324,7 @@ impl Shell {
                 self.log.save_input(number, cib, absences, now)
             }
             Output::Exit { reason } => self.exit = Some(reason),
-            // Carried out above.
+            // Handled by `carry_out` or the dispatcher.
             _ => {}
         }
     }
@@ -357,7 +360,7 @@ impl Shell {
                 self.asked(self.last_request, user, body);
             }
             ClientEvent::MayAsk { user, body, answer } => {
-                // Who does not wait any more needs no answer.
+                // Sending fails only if the client has stopped waiting.
                 let _ = answer.send(self.node.permits(&user, &body));
             }
             ClientEvent::Gone { connection } => {
@@ -401,7 +404,7 @@ impl Shell {
             matches!(&ended.result, Err(error) if *error != hafen_node::api::StorageError::Cancelled);
         self.feed(Input::Storage { token: ended.token, result: ended.result });
         if failed {
-            // Effects that come out from here on were given in knowledge of the failure.
+            // The node knows of the failure from here on, so its further effects must not be cancelled.
             self.storage_failures += 1;
         }
     }

@@ -1,4 +1,5 @@
-//! Watches the cables, paths and pools of the site file. Each host tells its own in an attribute, and every host logs what changes.
+//! Monitors the cables, storage paths and pools of the site file. Each host publishes its own problems in an attribute, and every
+//! host logs the changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -26,15 +27,15 @@ type Spaces = BTreeMap<String, Space>;
 pub(crate) struct SiteWatch {
     host: String,
     socket: PathBuf,
-    /// The site, and the property that it was read from.
+    /// The cluster property's value, and the site parsed from it.
     site: (String, Arc<Site>),
-    /// What each host told last.
+    /// The problems that each host reported last.
     known: BTreeMap<String, BTreeSet<String>>,
     look: Option<JoinHandle<()>>,
     spaces: Arc<Mutex<Option<Spaces>>>,
-    /// When the pools were measured, and the digest of the configuration then.
+    /// Time of the last measurement of the pools, and the configuration's digest then.
     measured: Option<(Instant, String)>,
-    /// Apart from the look: it waits while the storage hangs.
+    /// A separate thread from `look`, because measuring blocks while the storage hangs.
     measuring: Option<JoinHandle<()>>,
 }
 
@@ -57,7 +58,7 @@ impl SiteWatch {
         }
     }
 
-    /// What has gone wrong or is over since the last call: the host, and a sentence.
+    /// Returns the problems that have appeared or cleared since the last call, each as the host and a message.
     pub(crate) fn events(&mut self, node: &Node) -> Vec<(String, String)> {
         let mut events = Vec::new();
         for record in node
@@ -85,7 +86,7 @@ impl SiteWatch {
         events
     }
 
-    /// Begins a look in a thread. It never waits.
+    /// Starts a check in a thread. Never blocks.
     pub(crate) fn look(&mut self, node: &Node) {
         let replica = node.replica();
         let Some(status) = replica.hosts.get(&node.me().host).map(|record| &record.status) else { return };
@@ -146,7 +147,7 @@ impl SiteWatch {
         self.look = thread::Builder::new().name("site".to_owned()).spawn(look).ok();
     }
 
-    /// The last measurement. A new one begins if it is due.
+    /// Returns the last measurement of the pools, and starts a new one if it is due.
     fn measure(&mut self, digest: &str) -> Option<Spaces> {
         let is_due =
             self.measured.as_ref().is_none_or(|(at, then)| at.elapsed() >= SPACE_INTERVAL || then != digest);
@@ -158,7 +159,7 @@ impl SiteWatch {
             let measure = move || {
                 let now = site.pools.iter().filter_map(|(name, pool)| {
                     let (now, before) = (space(pool).ok(), before.get(name).copied());
-                    // Each new value makes the cluster plan, and the free space of a file system never rests.
+                    // Ignore small changes. Each new value triggers a plan, and a file system's free space changes constantly.
                     let is_close = |before: &Space| {
                         now.is_none_or(|now| {
                             !pool.has_volumes()

@@ -1,4 +1,6 @@
-//! Carries out effects on the disk: one after the other, on a thread of its own, because a disk may take its time.
+//! Executes the node's storage effects in order, on a separate thread, because a disk can be slow. An effect may depend on
+//! earlier ones, such as a rename on a write. So after a failure, all effects that the node issued before it learned of the
+//! failure are cancelled. Otherwise an incomplete file could replace a good one.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
@@ -9,33 +11,32 @@ use tokio::sync::mpsc;
 
 use crate::{DaemonError, private};
 
-/// Effects that wait for the disk, at most.
+/// Capacity of the queue of effects.
 pub(crate) const EFFECTS_MAXIMUM: usize = 256;
-/// A store's file of more than this is none of ours (1 GiB).
+/// A larger file in the store's folder is not Hafen's, and is ignored (1 GiB).
 const FILE_BYTES_MAXIMUM: u64 = 1 << 30;
 
-/// An effect on its way to the disk.
+/// A queued effect.
 pub(crate) struct Order {
     pub(crate) token: u64,
     pub(crate) effect: StorageEffect,
-    /// Counts the failures that the node had been told when it gave the effect: one that was given in ignorance of a
-    /// failure before it is not carried out.
+    /// Number of failures that the node knew of when it issued the effect. If there have been more, the effect is cancelled.
     pub(crate) failures_known: u64,
 }
 
-/// How an effect ended.
+/// The result of an effect.
 pub(crate) struct Ended {
     pub(crate) token: u64,
     pub(crate) result: Result<(), StorageError>,
 }
 
-/// The disk's thread, seen from the loop.
+/// The event loop's channels to and from the storage thread.
 pub(crate) struct Storage {
     pub(crate) orders: mpsc::Sender<Order>,
     pub(crate) ended: mpsc::Receiver<Ended>,
 }
 
-/// Starts the thread. It ends with the receiver of its answers.
+/// Starts the storage thread. It ends when the [`Storage`] is dropped.
 pub(crate) fn start(folder: PathBuf) -> io::Result<Storage> {
     let (orders, mut incoming) = mpsc::channel::<Order>(EFFECTS_MAXIMUM);
     let (answers, ended) = mpsc::channel(EFFECTS_MAXIMUM);
@@ -101,7 +102,7 @@ fn apply(folder: &Path, effect: &StorageEffect) -> io::Result<()> {
     }
 }
 
-/// A file of the store: a plain name in its folder.
+/// Returns the path of a file in the store. Only plain, non-hidden names are valid.
 fn path(folder: &Path, file: &str) -> io::Result<PathBuf> {
     if file.is_empty() || file.contains('/') || file.starts_with('.') {
         return Err(io::Error::new(io::ErrorKind::InvalidInput, format!("'{file}' is no file of the store")));
@@ -109,7 +110,7 @@ fn path(folder: &Path, file: &str) -> io::Result<PathBuf> {
     Ok(folder.join(file))
 }
 
-/// Everything that the store's folder holds; the folder is created where it is missing.
+/// Reads all files of the store. Creates the folder if it is missing.
 pub(crate) fn load(folder: &Path) -> Result<StoredFiles, DaemonError> {
     hafen_sys::closed_folder(folder).map_err(DaemonError::system("create", folder))?;
     let mut files = StoredFiles::new();

@@ -6,7 +6,8 @@ use hafen_protocol::client::{Failure, Request};
 use hafen_setup::Paths;
 use hafen_setup::switch_over::{MAINTENANCE, UNFINISHED};
 
-/// Why a request is refused. Neither cluster manager sees the other's hosts, so each would start again what runs there.
+/// Returns the refusal of a configuration change during the switch-over. Neither cluster manager sees the other's hosts, so each
+/// would start the resources that run there a second time.
 pub(crate) fn refusal(node: &Node, request: &Request) -> Option<Failure> {
     if !matches!(request, Request::Change { .. }) || !node.replica().cib().property_boolean(MAINTENANCE) {
         return None;

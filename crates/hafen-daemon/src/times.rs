@@ -1,29 +1,27 @@
-//! When resources were started, and how long that and their moves took, as the event log tells it.
+//! Tracks, from the event log, when each resource was started and how long its last start and migration took.
 
 use std::collections::BTreeMap;
 
 use hafen_protocol::client::{Event, EventResult};
 
-/// So many resources are remembered.
+/// Limit of tracked resources.
 const RESOURCES_MAXIMUM: usize = 10_000;
 
-/// The times of all resources.
 #[derive(Debug, Default)]
 pub(crate) struct Times(BTreeMap<String, ResourceTimes>);
 
-/// The times of a resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct ResourceTimes {
-    /// When it was started last, in milliseconds since the Unix epoch.
+    /// Time of the last start, in milliseconds since the Unix epoch.
     pub(crate) started_ms: Option<u64>,
-    /// How long its last start took, in milliseconds.
+    /// Duration of the last start.
     pub(crate) start_took_ms: Option<u64>,
-    /// How long its last live migration took, in milliseconds.
+    /// Duration of the last live migration.
     pub(crate) move_took_ms: Option<u64>,
 }
 
 impl Times {
-    /// Takes in an event.
+    /// Records the times of a successful start or migration. Ignores other events.
     pub(crate) fn add(&mut self, event: &Event) {
         let (Some(resource), Some(EventResult::Ok), "result") =
             (&event.resource, event.result, event.kind.as_str())
@@ -45,7 +43,6 @@ impl Times {
         }
     }
 
-    /// What is known of a resource.
     pub(crate) fn of(&self, resource: &str) -> Option<ResourceTimes> {
         self.0.get(resource).copied()
     }

@@ -1,5 +1,5 @@
-//! What this host and its virtual machines use, as the kernel tells it. A thread looks now and then: it may have thousands of processes to go
-//! through.
+//! Samples the CPU and memory usage of this host and its VMs from `/proc`. A separate thread does it, since there may be
+//! thousands of processes to scan.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -10,21 +10,20 @@ use std::time::{Duration, Instant};
 use hafen_protocol::message::{HostUsage, MachineUsage};
 use tokio::sync::mpsc;
 
-/// How often it looks.
 const INTERVAL: Duration = Duration::from_secs(15);
-/// The kernel counts a process's time in these parts of a second (`USER_HZ`, the same on all of Linux's common machines).
+/// Unit of the kernel's process times (`USER_HZ`, the same on all common Linux architectures).
 const TICKS_PER_SECOND: u64 = 100;
-/// So many machines are told, at most.
+/// Limit of reported VMs.
 const MACHINES_MAXIMUM: usize = 1000;
 
-/// Looks from now on, until nobody listens any more.
+/// Starts the sampling thread. It ends when the receiver is dropped.
 pub(crate) fn watch() -> std::io::Result<mpsc::Receiver<HostUsage>> {
     let (tell, told) = mpsc::channel(1);
     thread::Builder::new().name("usage".to_owned()).spawn(move || {
         let mut before = Counters::default();
         while !tell.is_closed() {
             let counters = Counters::read(Path::new("/proc"));
-            // One that waits still is as good as this one.
+            // If the previous sample is still queued, drop this one.
             let _ = tell.try_send(counters.since(&before));
             before = counters;
             thread::sleep(INTERVAL);
@@ -33,23 +32,23 @@ pub(crate) fn watch() -> std::io::Result<mpsc::Receiver<HostUsage>> {
     Ok(told)
 }
 
-/// What the kernel has counted so far.
+/// One sample of the kernel's counters.
 #[derive(Debug, Default)]
 struct Counters {
     at: Option<Instant>,
     up_seconds: u64,
-    /// Ticks of all cores, and those of them that were idle.
+    /// The total and the idle ticks of all cores.
     ticks: (u64, u64),
     memory_mib: u64,
     available_mib: u64,
     machines: BTreeMap<String, Process>,
 }
 
-/// The process of a virtual machine.
+/// The counters of a VM's process.
 #[derive(Debug, Clone, Copy, Default)]
 struct Process {
     ticks: u64,
-    /// When it was started, in ticks since the host's boot.
+    /// Start time, in ticks since the host's boot.
     started: u64,
     memory_mib: u64,
 }
@@ -93,7 +92,7 @@ impl Counters {
     }
 }
 
-/// How much of one core so many ticks in so many seconds are, in percent.
+/// Converts ticks used in `seconds` to a percentage of one core.
 #[allow(
     clippy::cast_precision_loss,
     clippy::cast_possible_truncation,
@@ -105,10 +104,10 @@ fn percent_of(ticks: u64, seconds: f64) -> u32 {
     if seconds > 0.0 { (used / seconds * 100.0).round() as u32 } else { 0 }
 }
 
-/// All ticks of the line `cpu` of `/proc/stat`, and the idle ones: `idle` and `iowait`.
+/// Returns the total and the idle ticks (`idle` and `iowait`) of the `cpu` line in `/proc/stat`.
 fn all_ticks(stat: &str) -> (u64, u64) {
     let line = stat.lines().next().and_then(|line| line.strip_prefix("cpu "));
-    // What guests use is counted as `user` already.
+    // The guest fields are skipped, because `user` already includes them.
     let ticks: Vec<u64> = line
         .into_iter()
         .flat_map(str::split_whitespace)
@@ -118,7 +117,7 @@ fn all_ticks(stat: &str) -> (u64, u64) {
     (ticks.iter().sum(), ticks.iter().skip(3).take(2).sum())
 }
 
-/// The processes that run virtual machines, by the names of these: QEMU is told it with `-name`, also by libvirt.
+/// Finds the QEMU processes, by VM name. The name is QEMU's `-name` argument, which libvirt sets too.
 fn machines(folder: &Path) -> BTreeMap<String, Process> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     let processes =
@@ -136,21 +135,21 @@ fn machines(folder: &Path) -> BTreeMap<String, Process> {
     found.take(MACHINES_MAXIMUM).collect()
 }
 
-/// A line such as `MemTotal: 2048 kB`, in MiB.
+/// Parses a line such as `MemTotal: 2048 kB`, and returns MiB.
 fn mib_of(text: &str, name: &str) -> u64 {
     let line = text.lines().find_map(|line| line.strip_prefix(name));
     let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<u64>().ok());
     kib.unwrap_or(0) / 1024
 }
 
-/// The fields of `/proc/PID/stat` after the name.
+/// Parses the fields of `/proc/PID/stat` after the name.
 fn process_of(rest: &str, memory_mib: u64) -> Option<Process> {
     let fields: Vec<&str> = rest.split_whitespace().collect();
     let number = |at: usize| fields.get(at)?.parse::<u64>().ok();
     Some(Process { ticks: number(11)? + number(12)?, started: number(19)?, memory_mib })
 }
 
-/// The name that a command line gives its guest: `-name guest=vm1,…` or `-name vm1`.
+/// Extracts the VM's name from a QEMU command line: `-name guest=vm1,…` or `-name vm1`.
 fn guest_of(command_line: &[u8]) -> Option<String> {
     let mut words = command_line.split(|byte| *byte == 0).skip_while(|word| *word != b"-name");
     let name = String::from_utf8_lossy(words.nth(1)?).into_owned();

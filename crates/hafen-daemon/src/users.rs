@@ -1,4 +1,4 @@
-//! Who is at the other end of the socket.
+//! Identifies the user at the other end of the daemon's socket.
 
 use std::fs;
 use std::io;
@@ -8,10 +8,10 @@ use hafen_cib::acl::User;
 use tokio::net::UnixStream;
 use tokio::process::Command;
 
-/// How long the system may take to say who a user is whom its own table does not have (a directory service).
+/// Timeout for looking up a user who is not in `/etc/passwd`, such as one from a directory service.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The numbers of who connected, for which the kernel vouches.
+/// The client's UID and GID, as the kernel reports them.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Peer {
     uid: u32,
@@ -28,18 +28,18 @@ impl Peer {
         Self { uid, gid }
     }
 
-    /// Whether it is root or who runs this daemon.
+    /// Whether the client is root or the user that runs the daemon.
     fn is_root(self) -> bool {
         self.uid == 0 || self.uid == rustix::process::geteuid().as_raw()
     }
 
-    /// The number of a user who gets only a share of the daemon.
+    /// Returns the UID if quotas apply to the user.
     pub(crate) fn limited(self) -> Option<u32> {
         Some(self.uid).filter(|_| !self.is_root())
     }
 
-    /// The user as the system knows it now; nothing where no access control list restricts that one: root, `hacluster`, and
-    /// who runs this daemon.
+    /// Looks up the user and the current groups. `None` if no ACL applies: for root, `hacluster` and the user that runs the
+    /// daemon.
     pub(crate) async fn user(self) -> Option<User> {
         if self.is_root() {
             return None;
@@ -56,7 +56,7 @@ impl Peer {
     }
 }
 
-/// A user by name, as the system knows it now; nothing where no access control list restricts that one.
+/// Looks up a user by name, with the current groups. `None` if no ACL applies to that user.
 pub(crate) async fn named(name: &str) -> Option<User> {
     let passwd = table("/etc/passwd");
     let mut user = User::named(name, &passwd, &table("/etc/group"));
@@ -72,7 +72,7 @@ fn table(path: &str) -> String {
     fs::read_to_string(path).unwrap_or_default()
 }
 
-/// What a program says; nothing where it fails.
+/// Returns a program's standard output. Empty if it fails or times out.
 async fn said(program: &str, words: &[&str]) -> String {
     let output = Command::new(program).args(words).kill_on_drop(true).output();
     match tokio::time::timeout(LOOKUP_TIMEOUT, output).await {

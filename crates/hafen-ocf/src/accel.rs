@@ -1,4 +1,4 @@
-//! Whether KVM works here: on some machines `/dev/kvm` exists and hangs guests, so only a real boot can tell.
+//! Tests whether KVM works on this host. On some hosts `/dev/kvm` exists but VMs hang, so the test is a real boot.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -13,16 +13,16 @@ use crate::deadline::Deadline;
 use crate::outcome::{AgentError, OcfCode};
 use crate::qemu::parameters::Parameters;
 
-/// How long the boot may take; under a KVM that works it takes less than two seconds.
+/// Timeout of the test boot. With a working KVM it takes less than two seconds.
 const BOOT_LIMIT: Duration = Duration::from_secs(8);
-/// How long to wait for another process's boot of the same kind.
+/// Timeout for waiting for another process's test boot.
 const LOCK_LIMIT: Duration = Duration::from_secs(20);
-/// Where verdicts are kept when there is no shared folder.
+/// Folder for the cached results, if there is no shared folder.
 const VERDICT_DIR: &str = "/run/hafen";
-/// The most that is read of what the guest says.
+/// Limit of the guest's output that is searched.
 const OUTPUT_BYTES_LIMIT: usize = 1 << 20;
 
-/// `kvm` or `tcg` for a virtual machine, by its parameter or by trying.
+/// Returns `kvm` or `tcg` for a VM: the parameter `accel`, or the result of a test boot if that is `auto`.
 pub(crate) fn choose(parameters: &Parameters) -> Result<String, AgentError> {
     if parameters.accel != "auto" {
         return Ok(parameters.accel.clone());
@@ -32,17 +32,17 @@ pub(crate) fn choose(parameters: &Parameters) -> Result<String, AgentError> {
     Ok(if works { "kvm" } else { "tcg" }.into())
 }
 
-/// Whether a short boot of this kernel (or, without one, of the firmware) under KVM comes to its end.
+/// Whether a short boot of this kernel (or, without one, of the firmware) completes under KVM.
 ///
-/// The verdict is kept in `folder` for as long as the machine runs: hosts that share the folder and the machine share it.
-/// When it cannot be kept, it is found out again.
+/// The result is cached in `folder` until the next reboot, so hosts that share both the folder and the running kernel share it.
+/// If it cannot be cached, the next call tests again.
 pub fn kvm_works(binary: &str, kernel: Option<&Path>, folder: &Path) -> bool {
     if rustix::fs::access("/dev/kvm", rustix::fs::Access::READ_OK | rustix::fs::Access::WRITE_OK).is_err() {
         return false;
     }
     let Ok(boot_id) = hafen_sys::boot_id() else { return false };
     let path = folder.join(hafen_vm::KVM_VERDICT_FILE);
-    // One boot for all that ask at once.
+    // Concurrent callers share one test boot.
     let _lock = lock(folder);
     if let Some(verdict) = fs::read_to_string(&path).ok().and_then(|text| known(&text, &boot_id)) {
         return verdict;
@@ -59,7 +59,7 @@ pub fn kvm_works(binary: &str, kernel: Option<&Path>, folder: &Path) -> bool {
     verdict
 }
 
-/// The verdict for this boot of the machine, among those of all of its boots.
+/// Returns the cached result for this boot id. The file also has those of earlier boots.
 fn known(text: &str, boot_id: &str) -> Option<bool> {
     let words = text.lines().filter_map(|line| line.split_once(' '));
     words.filter(|(id, _)| *id == boot_id).map(|(_, word)| word.trim() == "yes").next_back()
@@ -74,11 +74,11 @@ fn lock(folder: &Path) -> Option<File> {
         .map(|()| file)
 }
 
-/// Whether QEMU with this acceleration boots: it ends by itself, within the limit, after the guest has said what it must.
-/// A file in `folder` takes what the guest says. Fails when QEMU cannot be started, or the file not be written.
+/// Whether QEMU boots with this accelerator: the guest prints the expected text, and QEMU exits within `limit`. The output goes
+/// to a file in `folder`. Fails if QEMU cannot be started or that file cannot be written.
 ///
-/// A kernel without a root file system panics at the end of its boot, and `-no-reboot` turns that into the end of QEMU:
-/// so any kernel will do, without its initramfs. The firmware alone says on its debug port that it found nothing to boot.
+/// A kernel without a root file system panics at the end of its boot, and `-no-reboot` then makes QEMU exit. So any kernel will
+/// do, without its initramfs. The firmware alone prints on its debug port that it found nothing to boot.
 pub fn boots(
     binary: &str,
     accel: &str,
@@ -117,12 +117,12 @@ pub fn boots(
 }
 
 fn end(child: &mut Child) {
-    // Fails only when it has ended, and was waited for, already.
+    // An error only means that the child has already exited and been reaped.
     let _ = child.kill();
     let _ = child.wait();
 }
 
-/// Prints whether KVM works for a kernel (an empty path: for the firmware); the exit status.
+/// Prints whether KVM works for a kernel, or for the firmware if the path is empty. Returns the exit status.
 pub(crate) fn main(kernel: &Path) -> i32 {
     let kernel = Some(kernel).filter(|path| !path.as_os_str().is_empty());
     let works = kvm_works("qemu-system-x86_64", kernel, Path::new(VERDICT_DIR));

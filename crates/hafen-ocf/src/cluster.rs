@@ -1,4 +1,5 @@
-//! Questions of the VM agents to their cluster before a start or a migration. Without a daemon they go on as if nothing were known.
+//! Queries that the VM agents send to the daemon before a start or a migration. If no daemon answers, the agents continue without
+//! that information.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -25,7 +26,7 @@ pub(crate) fn configuration() -> Option<Cib> {
     daemon()?.cib(false).ok()
 }
 
-/// A host's address in the site file's migration network.
+/// Returns a host's address in the site file's migration network.
 pub(crate) fn migration_address(host: &str) -> Option<std::net::IpAddr> {
     Site::stored(&configuration()?).ok()??.migration_addresses.remove(host)
 }
@@ -34,15 +35,15 @@ pub(crate) fn status() -> Option<StatusReport> {
     daemon()?.client()?.status().ok()
 }
 
-/// Whether this host is shutting down, so that a guest which does not migrate is stopped.
+/// Whether this host is shutting down. A VM that does not migrate is then stopped.
 pub(crate) fn is_draining() -> bool {
     status().is_some_and(|status| {
         status.hosts.iter().any(|host| host.name == status.host && host.attributes.contains_key("shutdown"))
     })
 }
 
-/// Refuses the migration of a guest that has this host's own CPU to a host that lacks some of its features. The hypervisor would not, and
-/// the guest would crash when it uses one.
+/// Refuses to migrate a VM that uses the host's CPU model to a host that lacks some of its features. The hypervisor would allow
+/// it, and the guest would crash when it uses one.
 pub(crate) fn refuse_lesser_cpu(target: &str) -> Result<(), AgentError> {
     match daemon().and_then(|mut cluster| cluster.cpu_features_lacking_on(target).ok()) {
         Some(lacking) if !lacking.is_empty() => Err(AgentError::generic(format!(
@@ -53,7 +54,7 @@ pub(crate) fn refuse_lesser_cpu(target: &str) -> Result<(), AgentError> {
     }
 }
 
-/// The disks that the cluster's VMs write, each with its VM.
+/// Returns the disks that the cluster's VMs write to, each with its VM's resource id.
 pub(crate) fn configured_disks(cib: &Cib) -> Vec<(String, Disk)> {
     let mut all = Vec::new();
     for vm in virtual_machines(cib) {
@@ -72,13 +73,13 @@ pub(crate) fn configured_disks(cib: &Cib) -> Vec<(String, Disk)> {
     all
 }
 
-/// The same, each with the file that it leads to.
+/// Returns the entries of [`configured_disks`], each with the resolved path of its file.
 fn written_disks() -> Vec<(String, Disk, PathBuf)> {
     let all = configured_disks(&configuration().unwrap_or_default()).into_iter();
     all.filter_map(|(vm, disk)| real(&disk.source).ok().map(|file| (vm, disk, file))).collect()
 }
 
-/// Refuses a start on a backing file that another VM has written since.
+/// Refuses a start if a disk's backing file is a disk of another VM, and was modified later than the disk.
 fn refuse_changed_bases(resource: &str, disks: &[Disk]) -> Result<(), AgentError> {
     let changed: Vec<_> = disks
         .iter()
@@ -128,7 +129,7 @@ pub(crate) fn refuse_stale_disks(
     let written = if found.is_empty() { Vec::new() } else { written_disks() };
     let owner =
         |overlay: &Overlay| written.iter().find(|(.., file)| file.as_os_str() == overlay.file.as_str());
-    // A guest can make its raw disk look like an overlay of any file.
+    // A guest can write a header to its raw disk that names any file as its backing file.
     found.retain(|overlay| owner(overlay).is_none_or(|(_, disk, _)| disk.format != "raw"));
     if let Some((base, other)) = found.iter().find_map(|overlay| Some((&overlay.base, &owner(overlay)?.0))) {
         let what = format!(

@@ -1,16 +1,16 @@
-//! The consoles that a machine offers: `DIR/RESOURCE/serial` and `DIR/RESOURCE/screen` lead to Unix sockets, the first of a
-//! serial port, the second of a VNC server. The daemon connects whoever may use them, also from other hosts.
+//! Publishes a VM's consoles. `DIR/RESOURCE/serial` links to the Unix socket of a serial port, and `DIR/RESOURCE/screen` to that
+//! of a VNC server. The daemon connects authorized clients to them, also from other hosts.
 //!
-//! Any agent can offer one in this way. A link whose socket is gone offers nothing.
+//! Any agent can publish a console in this way. A link whose socket is gone counts as no console.
 
 use std::fs;
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, symlink};
 use std::path::PathBuf;
 
-/// The folder; local to the host, emptied by a boot.
+/// Folder of the links. It is local to the host, and empty after a boot.
 pub const DIR: &str = "/run/hafen/consoles";
-/// Names another folder.
+/// Environment variable that overrides [`DIR`].
 pub const DIR_VARIABLE: &str = "HAFEN_CONSOLES_DIR";
 
 fn folder(resource: &str) -> Option<PathBuf> {
@@ -19,7 +19,7 @@ fn folder(resource: &str) -> Option<PathBuf> {
     is_name.then(|| dir.map_or_else(|| PathBuf::from(DIR), PathBuf::from).join(resource))
 }
 
-/// Offers these consoles of a resource, and no others.
+/// Replaces the console links of a resource with these.
 pub(crate) fn offer(resource: &str, sockets: &[(&str, PathBuf)]) -> io::Result<()> {
     let Some(folder) = folder(resource) else { return Ok(()) };
     match fs::remove_dir_all(&folder) {

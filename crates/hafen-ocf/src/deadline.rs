@@ -1,37 +1,35 @@
-//! Points in time until which something may take.
+//! Deadlines, and polling until a deadline.
 
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// The pause between two looks at something that announces nothing.
+/// Interval of [`Deadline::poll`].
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// A point in time until which something may take.
+/// A point in time on the monotonic clock by which an action must end.
 #[derive(Clone, Copy, Debug)]
 pub struct Deadline(Instant);
 
 impl Deadline {
-    /// From now on this long.
     pub fn after(span: Duration) -> Self {
         Self(Instant::now() + span)
     }
 
-    /// The earlier of this one and `span` from now.
+    /// Returns the earlier of this deadline and `span` from now.
     pub fn at_most(self, span: Duration) -> Self {
         Self(self.0.min(Instant::now() + span))
     }
 
-    /// What is left; zero when it has passed.
+    /// Returns the remaining time, or zero if the deadline has passed.
     pub fn left(self) -> Duration {
         self.0.saturating_duration_since(Instant::now())
     }
 
-    /// Whether it has passed.
     pub fn has_passed(self) -> bool {
         self.left().is_zero()
     }
 
-    /// Looks again and again until there is an answer; `None` when the deadline passes first. Looks at least once.
+    /// Calls `look` until it returns a value, and at least once. Returns `None` if the deadline passes first.
     pub fn poll<T>(self, mut look: impl FnMut() -> Option<T>) -> Option<T> {
         loop {
             if let Some(answer) = look() {

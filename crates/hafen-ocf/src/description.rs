@@ -1,20 +1,18 @@
-//! An agent's metadata, made from tables.
+//! Generates an agent's OCF metadata from tables.
 
 use std::fmt::Write;
 
-/// One parameter as the metadata tells it.
+/// The metadata of one parameter.
 pub struct Description {
-    /// Its name.
     pub name: &'static str,
-    /// `string`, `integer`, `time`.
+    /// The type, such as `string`, `integer` or `time`.
     pub kind: &'static str,
-    /// The default; none when it must be given or has no value.
+    /// `None` if the parameter is required or has no default.
     pub default: Option<&'static str>,
-    /// Whether it must be given.
     pub required: bool,
-    /// Its meaning in a few words.
+    /// Text of `shortdesc`.
     pub short: &'static str,
-    /// Its meaning in full.
+    /// Text of `longdesc`.
     pub long: &'static str,
 }
 
@@ -33,27 +31,27 @@ macro_rules! parameter {
 
 pub(crate) use parameter;
 
-/// What an agent says of itself.
+/// The metadata of an agent.
 pub(crate) struct Agent<'a> {
     pub(crate) name: &'a str,
     pub(crate) short: &'a str,
     pub(crate) long: &'a str,
-    /// The parameter in which all resources differ.
+    /// The parameter whose value must be unique among this agent's resources.
     pub(crate) unique: &'a str,
-    /// The only parameters whose change needs a restart. None: all do.
+    /// The parameters whose change needs a restart. The others are reloadable. With `None`, every change needs a restart.
     pub(crate) fixed: Option<&'a [&'a str]>,
     pub(crate) parameters: &'a [Description],
-    /// Name, and the advised timeout and interval in seconds.
+    /// Each action's name, and its suggested timeout and interval in seconds.
     pub(crate) actions: &'a [(&'a str, u32, Option<u32>)],
 }
 
-/// Text for an element's content or an attribute's value.
+/// Escapes text for an XML element's content or an attribute's value.
 pub(crate) fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
 impl Agent<'_> {
-    /// In the form of OCF's resource agent API 1.1.
+    /// Renders the metadata in the format of the OCF resource agent API 1.1.
     pub(crate) fn to_xml(&self) -> String {
         let mut xml =
             String::from("<?xml version=\"1.0\"?>\n<!DOCTYPE resource-agent SYSTEM \"ra-api-1.dtd\">\n");

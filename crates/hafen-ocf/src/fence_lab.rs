@@ -1,7 +1,8 @@
-//! The fence agent `fence_hafen_lab`: fence-agents' protocol on one side, the lab's power switch on the other.
+//! The fence agent `fence_hafen_lab`, which controls the lab's power switch through the fence-agents interface.
 //!
-//! What it reports it has read back: `off` succeeds when the switch says, asked anew, that the host is off; `reboot` is
-//! off, read back, and then on. A switch that does not answer in time is a failure, never a success.
+//! The cluster restarts a host's resources elsewhere once its fencing succeeds, so a false success could run them twice. The
+//! agent therefore reads every state back: `off` succeeds only when a separate status request shows the host as off, and `reboot`
+//! is such an `off`, then `on`. If the switch does not confirm the power-off in time, the fencing fails.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read};
@@ -12,11 +13,11 @@ use crate::deadline::Deadline;
 use crate::power_wire::{self, Answer, Request};
 use crate::values::parse_time;
 
-/// Where the switch listens unless told otherwise.
+/// Default path of the switch's socket.
 pub const SWITCH: &str = "/run/hafen/power-switch.sock";
-/// How long the switch may take unless told otherwise.
+/// Default timeout of a request to the switch, in seconds.
 const POWER_TIMEOUT: &str = "20";
-/// The longest input that is read, in bytes.
+/// Limit of the bytes that are read from standard input.
 const INPUT_BYTES_LIMIT: u64 = 64 * 1024;
 
 /// fence-agents' exit status of success.
@@ -73,7 +74,7 @@ const METADATA: &str = r#"<?xml version="1.0" ?>
 /// The options of one call.
 type Options = BTreeMap<String, String>;
 
-/// Runs an action; without one, that which standard input names. The exit status.
+/// Runs `action`, or the one named on standard input if it is empty. Returns the exit status.
 pub(crate) fn main(action: &str) -> i32 {
     let mut input = String::new();
     let named = action.trim_start_matches('-');
@@ -99,21 +100,21 @@ pub(crate) fn main(action: &str) -> i32 {
     }
 }
 
-/// `name=value` lines; blank lines and comments are passed over, as fence-agents do.
+/// Parses `name=value` lines. Skips blank lines and comments, as fence-agents do.
 fn options(input: &str) -> Options {
     let lines = input.lines().map(str::trim).filter(|line| !line.starts_with('#'));
     let pairs = lines.filter_map(|line| line.split_once('='));
     pairs.map(|(name, value)| (name.trim().to_owned(), value.trim().to_owned())).collect()
 }
 
-/// A connection to one switch, for one host.
+/// The socket of a power switch, and the timeout of each request.
 struct Switch {
     path: PathBuf,
     limit: Duration,
 }
 
 impl Switch {
-    /// One request. Anything but a good answer in time is an error in words.
+    /// Sends one request. An error reply, a timeout or an I/O error becomes an error message.
     fn ask(&self, request: &str, host: Option<&str>) -> Result<Answer, String> {
         let message = Request { request: request.into(), host: host.map(str::to_owned) };
         let about = host.map_or_else(|| request.to_owned(), |host| format!("{request} {host}"));
@@ -135,7 +136,7 @@ impl Switch {
         }
     }
 
-    /// Switches, and reads the status back until it is as asked for.
+    /// Switches a host on or off, and polls its status until it matches.
     fn set(&self, host: &str, on: bool) -> Result<(), String> {
         let request = if on { "on" } else { "off" };
         self.ask(request, Some(host))?;
@@ -177,7 +178,7 @@ fn run(options: &Options) -> Result<(String, i32), String> {
         "reboot" => {
             let host = host()?;
             switch.set(host, false)?;
-            // Off is what counts: a host that does not come on again has still been fenced.
+            // Only the power-off counts: a host that does not power on again is still fenced.
             if let Err(error) = switch.set(host, true) {
                 eprintln!("fence_hafen_lab: {host} is off, but does not come on again: {error}");
             }

@@ -14,23 +14,23 @@ use crate::deadline::Deadline;
 use crate::hypervisor::definition;
 use crate::{libvirt, xen};
 
-/// The domain of a resource: from its file, or else as the agent last saw it on this host.
+/// Returns a resource's domain from its file, or else as the agent last saw it on this host.
 pub(crate) fn here(resource: &str, file: &str) -> Option<DomainId> {
     definition(Path::new(file)).map(DomainId::from).or_else(|| noted(resource))
 }
 
-/// The domain that the agent last saw on this host.
+/// Returns the domain that the agent last saw running as this resource on this host.
 pub(crate) fn noted(resource: &str) -> Option<DomainId> {
     libvirt::foreign::noted(resource).or_else(|| xen::foreign::noted(resource))
 }
 
-/// The domains of these resources and files, as the other hosts know them.
+/// Asks the other hosts for the domain of each pair of resource and file.
 pub(crate) fn elsewhere(vms: &[(String, String)], deadline: Deadline) -> Vec<Option<DomainId>> {
     let socket = std::env::var_os(SOCKET_VARIABLE).map_or_else(|| SOCKET_PATH.into(), PathBuf::from);
     identify_elsewhere(&socket, vms, deadline.left())
 }
 
-/// The same for one resource. It leaves half of the remaining time to the action.
+/// Calls [`elsewhere`] for one resource, and leaves half of the remaining time to the action.
 pub(crate) fn one_elsewhere(resource: &str, file: &Path, deadline: Deadline) -> Option<DomainId> {
     let vm = (resource.to_owned(), file.to_string_lossy().into_owned());
     elsewhere(&[vm], deadline.at_most(deadline.left() / 2)).pop()?

@@ -12,7 +12,7 @@ use crate::outcome::AgentError;
 /// The pause between two tries.
 const INTERVAL: Duration = Duration::from_secs(3);
 
-/// Repeats a start while it fails for a locked image, and there is time for another.
+/// Retries a start while it fails because an image is locked, as long as there is time for another attempt.
 pub(crate) fn when_unlocked<T>(
     operation: &Operation,
     deadline: Deadline,

@@ -1,4 +1,4 @@
-//! Requests and answers over a Unix socket: one JSON object a line, one answer for each request.
+//! Requests and replies over a Unix socket: one JSON object per line, and one reply for each request.
 
 use std::io::{self, Read, Write};
 use std::os::unix::net::UnixStream;
@@ -20,8 +20,10 @@ pub(crate) fn send<T: Serialize>(stream: &mut UnixStream, message: &T, deadline:
     stream.write_all(&line).map_err(timed_out)
 }
 
-/// Reads one line; `None` when the peer has hung up before it. Fails with `TimedOut` at the deadline, with `InvalidData`
-/// when the line is too long or of another form. What the peer sends ahead of its turn is refused.
+/// Reads one line. Returns `None` if the peer closed the connection before sending any of it.
+///
+/// Fails with `TimedOut` at the deadline, and with `InvalidData` if the line is too long or cannot be parsed. A second message
+/// that is read together with the first is an error too.
 pub(crate) fn receive<T: DeserializeOwned>(
     stream: &mut UnixStream,
     deadline: Deadline,
@@ -52,7 +54,7 @@ pub(crate) fn receive<T: DeserializeOwned>(
     Ok(Some(message))
 }
 
-/// Sends a request and reads its answer; a peer that hangs up instead is `UnexpectedEof`.
+/// Sends a request and reads its reply. Fails with `UnexpectedEof` if the peer closes the connection instead.
 pub(crate) fn exchange<Q: Serialize, A: DeserializeOwned>(
     stream: &mut UnixStream,
     request: &Q,
@@ -62,7 +64,7 @@ pub(crate) fn exchange<Q: Serialize, A: DeserializeOwned>(
     receive(stream, deadline)?.ok_or_else(|| io::ErrorKind::UnexpectedEof.into())
 }
 
-/// A socket's own timeout looks like a socket that would block.
+/// Maps `WouldBlock`, by which a socket reports its timeout, to `TimedOut`.
 fn timed_out(error: io::Error) -> io::Error {
     if error.kind() == io::ErrorKind::WouldBlock { io::ErrorKind::TimedOut.into() } else { error }
 }

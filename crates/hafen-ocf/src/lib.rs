@@ -1,10 +1,9 @@
-//! Shell: Hafen's own agents. `ocf:hafen:libvirt`, `xen` and `qemu` run virtual machines, `qemu-receiver` lets one of the last arrive by live
-//! migration, `ocf:hafen:ping` tells which addresses a host reaches, `fence_hafen_lab` speaks to the lab's power switch, and
-//! `systemd` has units started and stopped. `storage` has those below the disks of VMs.
+//! Shell: Hafen's own agents. `ocf:hafen:libvirt`, `xen` and `qemu` run VMs, and `qemu-receiver` accepts incoming live migrations
+//! for `qemu`. `ocf:hafen:ping` reports how many addresses a host reaches, `fence_hafen_lab` controls the lab's power switch, and
+//! `systemd` starts and stops units. `storage` has the agents for the storage under the VMs' disks.
 //!
-//! One executable holds them all. Which agent is meant is read off the link that it was started by:
-//! see [`agent_of`]. What an agent reports goes to the exit status ([`OcfCode`]), the reason of a failure to standard
-//! error in the form that cluster managers collect (`ocf-exit-reason:...`).
+//! All are in one executable. The link by which it was started selects the agent: see [`agent_of`]. An agent returns its result
+//! as the exit status ([`OcfCode`]), and prints the reason for a failure to standard error as `ocf-exit-reason:...`.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 pub mod accel;
@@ -40,7 +39,7 @@ use std::path::Path;
 pub use libvirt::quick::quick_check;
 pub use outcome::{AgentError, OcfCode};
 
-/// Before the name of a parameter in the environment.
+/// Prefix of the environment variable of a resource parameter.
 pub(crate) const PARAMETER: &str = "OCF_RESKEY_";
 /// The agents by name, as `hafen ocf NAME ACTION` takes them.
 pub const AGENTS: [&str; 17] = [
@@ -63,11 +62,11 @@ pub const AGENTS: [&str; 17] = [
     "xen",
 ];
 
-/// Those that resources can have, as `ocf:hafen:NAME`.
+/// The agents that a resource can use, as `ocf:hafen:NAME`.
 pub const RESOURCE_AGENTS: [&str; 11] =
     ["dlm", "initiator", "libvirt", "lvmlockd", "o2cb", "ping", "pool", "qemu", "replicas", "target", "xen"];
 
-/// What one of [`RESOURCE_AGENTS`] says of itself.
+/// Returns the metadata XML of one of [`RESOURCE_AGENTS`].
 pub fn metadata(name: &str) -> Option<String> {
     match name {
         "libvirt" => Some(libvirt::parameters::metadata()),
@@ -79,7 +78,7 @@ pub fn metadata(name: &str) -> Option<String> {
     }
 }
 
-/// Why one of [`RESOURCE_AGENTS`] could start with these parameters on no host.
+/// Validates the parameters for one of [`RESOURCE_AGENTS`]. Returns the error if no host could start a resource with them.
 pub fn fault(name: &str, parameters: &BTreeMap<&str, &str>) -> Option<String> {
     let variable = |variable: &str| match variable.strip_prefix(PARAMETER) {
         Some(name) => parameters.get(name).map(|value| (*value).to_owned()),
@@ -99,14 +98,15 @@ pub fn fault(name: &str, parameters: &BTreeMap<&str, &str>) -> Option<String> {
     read.err().map(|error| error.reason)
 }
 
-/// Which agent a program's own path asks for: `.../resource.d/hafen/NAME` (the folder decides) or `fence_hafen_lab`.
+/// Returns the agent that the program's path selects: `.../resource.d/hafen/NAME`, an alias under another provider, or a fence
+/// agent's file name.
 pub fn agent_of(program: &Path) -> Option<&str> {
     let name = program.file_name()?.to_str()?;
     let folder = program.parent();
     let provider = folder.and_then(Path::file_name).and_then(|part| part.to_str());
     let agents = folder.and_then(Path::parent).and_then(Path::file_name).and_then(|part| part.to_str());
     match (agents, provider, name) {
-        // The package hafen-pacemaker has these two names of old.
+        // The package hafen-pacemaker provides these two traditional names.
         (Some("resource.d"), Some("pacemaker"), "controld") => Some("dlm"),
         (Some("resource.d"), Some("ocfs2"), "o2cb") | (Some("resource.d"), Some("hafen"), _) => Some(name),
         (.., "fence_hafen_lab" | storage::proof::NAME) => Some(name),
@@ -114,12 +114,14 @@ pub fn agent_of(program: &Path) -> Option<&str> {
     }
 }
 
-/// Runs an action of an agent with the parameters of the environment (or, for a fence agent, of standard input), and
-/// returns its exit status.
+/// Runs an action of an agent with the parameters from the environment (for a fence agent, from standard input), and returns its
+/// exit status. The meaning of `action` depends on the agent:
 ///
-/// [`RESOURCE_AGENTS`] take OCF's actions; `qemu-receiver` the path of its socket, and does not return while it works;
-/// `fence_hafen_lab` its action, or nothing when that is on standard input; `kvm-works` a kernel, prints `yes` or `no`;
-/// `systemd` an action on the unit that `OCF_RESOURCE_TYPE` names, or `list`.
+/// - [`RESOURCE_AGENTS`]: an OCF action.
+/// - `qemu-receiver`: the path of its socket. It returns only on an error.
+/// - `fence_hafen_lab`: its action, or empty if that is on standard input.
+/// - `kvm-works`: the path of a kernel. It prints `yes` or `no`.
+/// - `systemd`: an action on the unit that `OCF_RESOURCE_TYPE` names, or `list`.
 pub fn main(name: &str, action: &str) -> i32 {
     match name {
         "libvirt" => libvirt::main(action),

@@ -1,4 +1,4 @@
-//! The programs by which a user checks that a guest is healthy.
+//! Runs the user's programs that check a VM's health (`monitor_scripts`).
 
 use std::process::Command;
 
@@ -6,7 +6,7 @@ use crate::deadline::Deadline;
 use crate::outcome::{AgentError, OcfCode};
 use crate::program;
 
-/// Runs them for a monitor. A program that cannot be started says nothing about the guest, so the monitor is only degraded.
+/// Runs the scripts for a monitor. A script that cannot be started proves nothing about the VM, so the result is only "degraded".
 pub(crate) fn run(scripts: &[String], deadline: Deadline) -> Result<(), AgentError> {
     let mut outcome = Ok(());
     for script in scripts {
@@ -27,7 +27,7 @@ pub(crate) fn run(scripts: &[String], deadline: Deadline) -> Result<(), AgentErr
     outcome
 }
 
-/// Runs them for a start, which does not wait for a program that cannot be started.
+/// Runs the scripts for a start. A script that cannot be started counts as a success, so that the start does not wait for it.
 pub(crate) fn run_for_start(scripts: &[String], deadline: Deadline) -> Result<(), AgentError> {
     run(scripts, deadline).or_else(|error| if error.code == OcfCode::Degraded { Ok(()) } else { Err(error) })
 }

@@ -7,7 +7,7 @@ use hafen_vm::{DEFINITION, SHUTDOWN_LIMIT};
 
 use crate::outcome::{AgentError, OcfCode};
 
-/// The guest's definition that the cluster sends with a start, if it keeps one.
+/// Returns the VM's definition that the cluster sends with a start, if it stores one.
 pub(crate) fn stored_definition(is_required: bool) -> Result<Option<String>, AgentError> {
     let found = match std::env::var(format!("OCF_RESKEY_CRM_meta_{DEFINITION}")) {
         Ok(packed) => Guest::unpack(&packed).map(|guest| Some(guest.text)),
@@ -19,24 +19,23 @@ pub(crate) fn stored_definition(is_required: bool) -> Result<Option<String>, Age
     found.map_err(|why| AgentError::new(OcfCode::Configured, why))
 }
 
-/// What the cluster manager says about the operation itself.
+/// The meta attributes of the operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operation {
-    /// The time that it may take.
     pub timeout: Duration,
-    /// The node that a `migrate_to` goes to.
+    /// The target host of a migration.
     pub migrate_target: Option<String>,
-    /// The node that a `migrate_from` comes from.
+    /// The source host of a migration.
     pub migrate_source: Option<String>,
-    /// How long a `stop` may wait for the guest, while all hosts shut down within a set time.
+    /// Limit of a `stop`'s wait for the guest, while all hosts shut down within a set time.
     pub shutdown_limit: Option<Duration>,
 }
 
-/// The time of an operation of which none was told.
+/// Default timeout, if the caller passes none.
 const OPERATION_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Operation {
-    /// Reads the operation from variables, by their full names.
+    /// Reads the operation from environment variables. `variable` gets a variable's full name.
     pub fn from_variables(variable: impl Fn(&str) -> Option<String>) -> Self {
         let value =
             |name: &str| variable(&format!("OCF_RESKEY_CRM_meta_{name}")).filter(|text| !text.is_empty());
@@ -51,12 +50,12 @@ impl Operation {
         }
     }
 
-    /// How long a `stop` waits for the guest, if the resource wants this long.
+    /// Returns how long a `stop` waits for the guest: `wanted`, capped by the shutdown limit.
     pub fn shutdown_wait(&self, wanted: Duration) -> Duration {
         self.shutdown_limit.map_or(wanted, |limit| limit.min(wanted))
     }
 
-    /// The time after which the agent itself gives up, so that it can still say why: a tenth before the timeout.
+    /// Returns 90 % of the timeout. The agent gives up then, so that it can still report the reason.
     pub fn own_limit(&self) -> Duration {
         self.timeout.mul_f64(0.9)
     }

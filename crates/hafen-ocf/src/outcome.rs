@@ -1,17 +1,17 @@
-//! What an action of an agent reports.
+//! The exit status and the error of an agent's action.
 
 use std::fmt;
 
-/// The exit statuses of OCF's resource agents that ours use.
+/// The OCF exit statuses that Hafen's agents use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OcfCode {
-    /// Done; for a monitor: running.
+    /// The action succeeded. For a monitor: the resource is running.
     Success = 0,
-    /// An error that may pass, or that only the resource's stop can end.
+    /// A generic error, which may be temporary or need a stop of the resource.
     Error = 1,
     /// A parameter is wrong on this host.
     Arguments = 2,
-    /// The action is not known.
+    /// The agent has no such action.
     Unimplemented = 3,
     /// Not permitted.
     NoPermission = 4,
@@ -21,28 +21,25 @@ pub enum OcfCode {
     Configured = 6,
     /// Cleanly stopped.
     NotRunning = 7,
-    /// Running, with a problem that is shown and leads to no recovery.
+    /// Running, with a problem that is shown but causes no recovery.
     Degraded = 190,
 }
 
 impl OcfCode {
-    /// The number.
     pub fn exit_status(self) -> i32 {
         self as i32
     }
 }
 
-/// Why an action did not do what was asked.
+/// The failure of an action.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct AgentError {
-    /// The exit status.
     pub code: OcfCode,
-    /// What was wrong, where, and what to do, in one line.
+    /// The cause, its location and the next step, in one line.
     pub reason: String,
 }
 
 impl AgentError {
-    /// An error with this exit status.
     pub fn new(code: OcfCode, reason: impl Into<String>) -> Self {
         Self { code, reason: reason.into() }
     }
@@ -52,7 +49,7 @@ impl AgentError {
         Self::new(OcfCode::Error, reason)
     }
 
-    /// Tells the cluster manager the reason on standard error; the exit status to end with.
+    /// Prints the reason to standard error for the cluster manager, and returns the exit status.
     pub fn report(&self) -> i32 {
         eprintln!("ocf-exit-reason:{self}");
         self.code.exit_status()
@@ -61,7 +58,7 @@ impl AgentError {
 
 impl fmt::Display for AgentError {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // The reason travels in one attribute of one line: keep it so.
+        // The reason is passed on as a single-line attribute, so collapse all whitespace.
         let words: Vec<&str> = self.reason.split_whitespace().collect();
         formatter.write_str(&words.join(" "))
     }

@@ -22,25 +22,26 @@ use crate::qmp::connect;
 pub struct Request {
     /// `status`, `on`, `off`, `reboot` or `list`.
     pub request: String,
-    /// The host's name; none for `list`.
+    /// The host's name; `None` for `list`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
 }
 
-/// The switch's answer.
+/// The switch's reply.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Answer {
     /// `on`, `off`, `ok` or `error`.
     pub result: String,
-    /// What was wrong.
+    /// The error message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detail: Option<String>,
-    /// The answer to `list`.
+    /// The reply to `list`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hosts: Vec<String>,
 }
 
-/// Asks the switch, and waits for the answer until the deadline (`TimedOut`). A broken answer is `InvalidData`.
+/// Sends a request to the switch, and waits for the reply. Fails with `TimedOut` at the deadline, and with `InvalidData` for a
+/// malformed reply.
 pub fn ask(switch: &Path, request: &Request, deadline: Deadline) -> io::Result<Answer> {
     json_lines::exchange(&mut connect(switch, deadline)?, request, deadline)
 }

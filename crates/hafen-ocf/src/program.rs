@@ -1,4 +1,4 @@
-//! Running a program with a time limit.
+//! Runs external programs with a deadline.
 
 use std::fs::File;
 use std::io;
@@ -11,24 +11,24 @@ use rustix::fs::{MemfdFlags, memfd_create};
 use crate::deadline::Deadline;
 
 const OUTPUT_LIMIT_BYTES: u64 = 16 << 20;
-/// How much of a program's complaints goes into a reason.
+/// Limit of the lines of a program's standard error that go into an error message.
 const REASON_LINES: usize = 3;
 
-/// What the program printed, or why it failed.
+/// Runs a program, and returns its standard output or an error message.
 pub(crate) fn run(command: &mut Command, deadline: Deadline) -> Result<String, String> {
     output(command, deadline).map_err(|error| error.to_string())
 }
 
-/// The same, where an error has an OS code only if the system could not run the program.
+/// Like [`run`], but returns an `io::Error`. It has an OS error code only if the system could not run the program.
 pub(crate) fn output(command: &mut Command, deadline: Deadline) -> io::Result<String> {
     // Not pipes: `xl create` leaves processes behind, which could keep them open.
     let file = || memfd_create("output", MemfdFlags::CLOEXEC).map(File::from);
     let (stdout, stderr) = (file()?, file()?);
     command.stdin(Stdio::null()).stdout(stdout.try_clone()?).stderr(stderr.try_clone()?);
-    // An `xl create` that outlived the agent could start the guest after the next stop.
+    // An `xl create` that outlived the agent could start the VM after the next stop.
     let mut child = command.die_with_parent(Signal::KILL).spawn()?;
     if !PidFd::open(child.id())?.wait(Some(deadline.left()))? {
-        // No wait for its end: it may hang in the kernel.
+        // Do not wait for it to exit: it may hang in the kernel.
         child.kill()?;
         return Err(io::Error::other("no answer in time"));
     }
@@ -50,7 +50,7 @@ fn text(file: &File) -> io::Result<String> {
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
-/// The first errors, which name the cause; or else the last lines.
+/// Returns a few lines from the first error on, which usually names the cause, or else the last lines.
 pub(crate) fn summary(output: &str) -> String {
     let lines: Vec<&str> = output.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
     let first = lines.iter().position(|line| line.contains("error"));
@@ -58,12 +58,12 @@ pub(crate) fn summary(output: &str) -> String {
     lines[first..lines.len().min(first + REASON_LINES)].join("; ")
 }
 
-/// One of the cluster's tools, which are modes of this executable.
+/// Runs one of the cluster's tools, which are modes of this executable.
 pub(crate) fn tool(words: &[&str], deadline: Deadline) -> Result<String, String> {
     run(Command::new("/proc/self/exe").args(words), deadline).map(|text| text.trim().to_owned())
 }
 
-/// The text as one word for a shell.
+/// Quotes text as a single shell argument.
 pub(crate) fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }

@@ -1,4 +1,4 @@
-//! A small client of QMP, QEMU's machine protocol: greeting, commands, events, and nothing ever waits without a deadline.
+//! A small client for QMP, the QEMU Machine Protocol: handshake, commands and events. Every wait has a deadline.
 
 use std::collections::VecDeque;
 use std::io::{self, Read, Write};
@@ -13,28 +13,27 @@ use serde_json::{Value, json};
 
 use crate::deadline::Deadline;
 
-/// The longest message that is read, in bytes.
+/// Limit of the size of a received message.
 const MESSAGE_BYTES_LIMIT: usize = 4 * 1024 * 1024;
-/// The most events that are kept for a later look; older ones are dropped.
+/// Limit of queued events. The oldest are dropped.
 const EVENTS_LIMIT: usize = 256;
-/// The pause before another attempt when a socket's queue is full.
+/// Retry interval of a connection while the listener's backlog is full.
 const CONNECT_RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Why a command brought no answer.
+/// The error of a QMP command.
 #[derive(Debug, thiserror::Error)]
 pub enum QmpError {
-    /// No answer until the deadline: QEMU is stopped, overloaded or hangs.
+    /// No reply before the deadline: QEMU is stopped, overloaded or hangs.
     #[error("no answer within the time given")]
     TimedOut,
-    /// Nobody listens, or the connection broke.
+    /// No process listens on the socket, or the connection broke.
     #[error("connection: {0}")]
     Io(#[from] io::Error),
     /// QEMU refused the command.
     #[error("{command}: {description}")]
     Refused {
-        /// The command.
         command: String,
-        /// QEMU's own words.
+        /// QEMU's error text.
         description: String,
     },
     /// The peer does not speak QMP.
@@ -51,9 +50,9 @@ impl QmpError {
     }
 }
 
-/// Connects to a Unix socket, also when the queue of its listener is full, until the deadline (`TimedOut`).
+/// Connects to a Unix socket. Retries while the listener's backlog is full, and fails with `TimedOut` at the deadline.
 ///
-/// A listener that is stopped accepts nothing: a plain blocking connect would then wait for ever.
+/// A stopped listener accepts no connections, so a plain blocking connect would wait for ever.
 pub fn connect(path: &Path, deadline: Deadline) -> io::Result<UnixStream> {
     let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
     let address = SocketAddrUnix::new(path)?;
@@ -78,9 +77,8 @@ pub fn connect(path: &Path, deadline: Deadline) -> io::Result<UnixStream> {
 /// An event that QEMU reported.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Event {
-    /// Its name, such as `SHUTDOWN`.
+    /// The event's name, such as `SHUTDOWN`.
     pub name: String,
-    /// What it carries.
     pub data: Value,
 }
 
@@ -93,7 +91,7 @@ pub struct Qmp {
 }
 
 impl Qmp {
-    /// Connects, reads the greeting and leaves the negotiation mode.
+    /// Connects, reads QEMU's banner and negotiates the capabilities.
     pub fn connect(path: &Path, deadline: Deadline) -> Result<Self, QmpError> {
         let stream = connect(path, deadline).map_err(QmpError::of)?;
         let mut qmp = Self { stream, received: Vec::new(), events: VecDeque::new() };
@@ -105,7 +103,7 @@ impl Qmp {
         Ok(qmp)
     }
 
-    /// Runs a command; its arguments are an object, or null for none.
+    /// Runs a command. `arguments` is a JSON object, or null for none.
     pub fn execute(
         &mut self,
         command: &str,
@@ -135,14 +133,14 @@ impl Qmp {
         }
     }
 
-    /// The guest's run state in QEMU's words, such as `running` or `inmigrate`.
+    /// Returns the VM's run state, such as `running` or `inmigrate`.
     pub fn run_state(&mut self, deadline: Deadline) -> Result<String, QmpError> {
         let status = self.execute("query-status", Value::Null, deadline)?;
         let word = status.get("status").and_then(Value::as_str);
         word.map(str::to_owned).ok_or_else(|| QmpError::Protocol(format!("query-status answered {status}")))
     }
 
-    /// The next event, waiting for it until the deadline (`TimedOut`).
+    /// Returns the next event. Fails with `TimedOut` if none arrives before the deadline.
     pub fn next_event(&mut self, deadline: Deadline) -> Result<Event, QmpError> {
         loop {
             if let Some(event) = self.events.pop_front() {

@@ -13,12 +13,12 @@ use hafen_setup::{Host, Paths};
 use crate::PARAMETER;
 use crate::outcome::{AgentError, OcfCode};
 
-/// How long one try to connect may take, and the pause before the next one.
+/// Timeout of one connection attempt.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
-/// How long the node may take beyond an operation's timeout, to end the agent and say so.
+/// Time that the node gets beyond an operation's timeout, to end the agent and report that.
 const ANSWER_MARGIN: Duration = Duration::from_secs(8);
-/// How long a stop tries to tell the node. It succeeds without that.
+/// Timeout of a stop's attempt to notify the node. The stop succeeds even if that fails.
 const CLOSE_PATIENCE: Duration = Duration::from_secs(2);
 
 pub(crate) fn main() -> i32 {
@@ -36,7 +36,7 @@ pub(crate) fn main() -> i32 {
     }
 }
 
-/// How long an order tries to reach its node.
+/// Returns how long an operation tries to reach its node.
 fn connect_limit(order: &Execute) -> Duration {
     let limit_ms = order.meta.get(CONNECT_LIMIT).and_then(|ms| ms.parse().ok());
     Duration::from_millis(limit_ms.unwrap_or(order.timeout_ms).min(order.timeout_ms))
@@ -70,9 +70,9 @@ fn disowned(node: &str) -> String {
     format!("{node} has restarted, or another host has connected to it")
 }
 
-/// Has an operation run once on the node, and ends as its agent did.
+/// Runs an operation once on the node, and returns the exit status of its agent.
 fn run(node: &str, link: &Link, mut order: Execute) -> i32 {
-    // The executor has put the secrets in, and the parameters that a stop needs.
+    // Take the parameters from the environment: the executor has added the secrets, and the parameters that a stop needs.
     for (variable, value) in std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
     {
@@ -81,7 +81,7 @@ fn run(node: &str, link: &Link, mut order: Execute) -> i32 {
         order.parameters.extend(name.map(|name| (name.to_owned(), value)));
     }
     if order.task == "monitor" {
-        // Each run of a recurring one is an operation of its own there.
+        // Each run of a recurring monitor is a separate operation on the node, so it needs its own key.
         order.transition_key += &format!("/{}/{}", std::process::id(), hafen_setup::clock::wall_ms());
     }
     let limit = connect_limit(&order);
@@ -106,7 +106,7 @@ fn run(node: &str, link: &Link, mut order: Execute) -> i32 {
     rc
 }
 
-/// Calls again and again until the node answers, or `patience` is over. An answer may come `margin` later.
+/// Retries a call until the node replies or `patience` has passed. The reply may take `margin` longer.
 fn call(
     node: &str,
     link: &Link,

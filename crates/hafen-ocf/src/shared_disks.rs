@@ -30,7 +30,7 @@ pub(crate) fn refuse_disks_in_use(disks: &[Disk], deadline: Deadline) -> Result<
     let instance = std::env::var("OCF_RESOURCE_INSTANCE").unwrap_or_default();
     let vm = instance.split(':').next().unwrap_or_default();
     let Some(cib) = cluster::configuration() else { return Ok(()) };
-    // The parameters of two plain QEMU VMs have no way to mark a disk as shareable.
+    // Skip pairs in which neither VM has a stored definition: plain QEMU parameters cannot mark a disk as shareable.
     let is_stored = |id: &str| cib.resource(id).is_some_and(|one| one.meta(DEFINITION).is_some());
     let mut others = cluster::configured_disks(&cib);
     others.retain(|(other, _)| other != vm && (is_stored(vm) || is_stored(other)));
@@ -52,7 +52,7 @@ pub(crate) fn refuse_disks_in_use(disks: &[Disk], deadline: Deadline) -> Result<
     Ok(())
 }
 
-/// The VMs that write one of `own`, each with that disk's source.
+/// Returns the VMs that write to one of the disks in `own`, each with that disk's source.
 fn shared(own: Vec<Disk>, others: Vec<(String, Disk)>) -> Vec<(String, String)> {
     let find = |own: &[Disk], (vm, theirs): &(String, Disk), overlap: &dyn Fn(&str, &str) -> bool| {
         let is_shared =
@@ -69,7 +69,8 @@ fn shared(own: Vec<Disk>, others: Vec<(String, Disk)>) -> Vec<(String, String)> 
     found
 }
 
-/// Resolving libvirt's `POOL/VOLUME` runs virsh, so that is done only for a path with the volume's name.
+/// Whether two disk sources overlap. Resolving libvirt's `POOL/VOLUME` runs virsh, so that is done only if both end in the same
+/// name.
 fn overlap(one: &str, other: &str) -> bool {
     let are_paths = one.starts_with('/') && other.starts_with('/');
     (are_paths || Path::new(one).file_name() == Path::new(other).file_name())

@@ -1,4 +1,4 @@
-//! Reading the values of agents' parameters.
+//! Parses the values of agents' parameters.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ pub(crate) fn parse_number<T: std::str::FromStr>(name: &str, value: &str) -> Res
     value.parse().map_err(|_| configured(name, value, "a number"))
 }
 
-/// A time as the cluster's options write it. A fraction is refused instead of dropped.
+/// Parses a duration in the syntax of the cluster's options. A fraction is refused instead of truncated.
 pub(crate) fn parse_time(name: &str, value: &str) -> Result<Duration, AgentError> {
     let value = value.trim();
     let milliseconds = parse_duration_ms(value).filter(|_| !has_fraction(value));
@@ -26,7 +26,8 @@ pub(crate) fn parse_time(name: &str, value: &str) -> Result<Duration, AgentError
     Ok(Duration::from_millis(milliseconds))
 }
 
-/// Reads only the parameters that say which VM is meant. A mistake in any other must not keep it from starting after a failure.
+/// Reads an environment variable, but hides all parameters except those that identify the VM. A mistake in any other must not
+/// keep the VM from starting after a failure.
 pub(crate) fn identifying(name: &str) -> Option<String> {
     let is_tuning = name
         .strip_prefix(crate::PARAMETER)

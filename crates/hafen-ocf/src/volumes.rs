@@ -1,4 +1,9 @@
-//! What the agents for guests do about volumes of pools, before and after their own work.
+//! Activates and releases a VM's pool volumes around the actions of its agent.
+//!
+//! A volume must be active on one host while the VM runs, and on two during a migration, which no resource can express. So the
+//! agent activates the volumes exclusively before a start, and shares them with the target before `migrate_to`. It makes them
+//! exclusive again when the migration has ended, and releases them after a stop. Only a failure before the action fails it: a
+//! stop that failed for hung storage would get the host fenced.
 
 use std::path::Path;
 use std::sync::mpsc;
@@ -16,10 +21,10 @@ use crate::hypervisor::definition;
 use crate::operation::Operation;
 use crate::outcome::AgentError;
 
-/// What follows an action may take so long. While the storage hangs, it must not make a stop fail.
+/// Timeout for changing the locks after an action. Hung storage must not make a stop fail.
 const AFTERWARDS: Duration = Duration::from_secs(20);
 
-/// The volumes in a guest's definition, and those that were activated for it.
+/// Returns the volumes in a VM's definition, and those that were activated for it.
 fn of(resource: &str, file_parameter: &str) -> Vec<String> {
     let variable = |name: &str| std::env::var(format!("{}{name}", crate::PARAMETER)).ok();
     let sent = variable(&format!("CRM_meta_{DEFINITION}")).and_then(|packed| Guest::unpack(&packed).ok());
@@ -32,7 +37,8 @@ fn of(resource: &str, file_parameter: &str) -> Vec<String> {
     )
 }
 
-/// Runs an action of an agent whose guests can also be defined by a file.
+/// Runs an agent's action, with the volume changes before and after it. `file_parameter` is the parameter that has the path of
+/// the VM's definition file.
 pub(crate) fn around(
     action: &str,
     file_parameter: &str,

@@ -1,4 +1,4 @@
-//! The users of this host who can reach the daemon, also those from a directory service.
+//! Lists the users of this host who can reach the daemon, including those from a directory service.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -16,7 +16,7 @@ fn output(program: &str, arguments: &[&str]) -> String {
     services::output(Path::new(program), arguments, TIMEOUT).unwrap_or_default()
 }
 
-/// Whether this host has a user.
+/// Whether a user of this name exists on this host.
 pub(crate) fn exists(name: &str) -> bool {
     !output("getent", &["passwd", name]).is_empty()
 }
@@ -26,7 +26,7 @@ pub fn members() -> BTreeSet<String> {
     members_in(&output("getent", &["group", GROUP]), &output("getent", &["passwd"]))
 }
 
-/// A group's line does not list the users who have it as their primary group.
+/// Parses `getent` output. A group's line omits users who have it as their primary group, so `passwd` is searched too.
 fn members_in(group: &str, passwd: &str) -> BTreeSet<String> {
     let [_, _, number, listed] = group.trim_end().split(':').collect::<Vec<_>>()[..] else {
         return BTreeSet::new();

@@ -1,8 +1,9 @@
-//! Files that are the same on all hosts: keys, corosync.conf, the definitions of virtual machines, and what the user adds.
+//! Files that are synchronised across all hosts ("agreed files"): keys, corosync.conf, VM definitions, and files that the user
+//! adds.
 //!
-//! Each host remembers the digest of each file when all hosts had the same (`agreed-files.json`). A copy that still is what was
-//! agreed may be replaced by a newer one; a copy that was changed since is a conflict, and is only replaced when the user says
-//! so. What is replaced is kept.
+//! Each host records the digest that each file had when all hosts last had the same content (`agreed-files.json`). A copy that
+//! still matches this digest may be replaced by a newer one. A copy that has changed since is a conflict, and is replaced only if
+//! the user asks for it. Replaced files are backed up.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -13,7 +14,7 @@ use crate::host::Host;
 use crate::request::{FileContent, FileState};
 use crate::{SetupError, change, disk, pending, pki};
 
-/// These are always agreed.
+/// Patterns of the files that are always synchronised.
 pub const PATTERNS: [&str; 6] = [
     "/etc/corosync/authkey",
     "/etc/corosync/corosync.conf",
@@ -22,11 +23,11 @@ pub const PATTERNS: [&str; 6] = [
     "/etc/hafen/pki/ca.pem",
     "/etc/xen/vm/*",
 ];
-/// Patterns beside those, at most.
+/// Limit of user patterns, in addition to [`PATTERNS`].
 pub const PATTERNS_MAXIMUM: usize = 256;
-/// Agreed files of a host, at most.
+/// Limit of synchronised files on a host.
 pub const FILES_MAXIMUM: usize = 2000;
-/// What differs from host to host by its nature.
+/// Host-specific files, which must never be synchronised.
 const OWN: [&str; 7] = [
     "/etc/hafen/pki/host.pem",
     "/etc/hafen/pki/host-key.pem",
@@ -36,10 +37,10 @@ const OWN: [&str; 7] = [
     "/etc/machine-id",
     "/etc/fstab",
 ];
-/// No agreed file is below these.
+/// Directories that must not contain a synchronised file.
 const NOWHERE: [&str; 7] =
     ["/proc", "/sys", "/dev", "/run", "/var/lib/hafen", "/etc/hafen/pending", "/etc/hafen/staging"];
-/// The content of these is never shown.
+/// Files whose content is never shown.
 const SECRETS: [&str; 2] = ["/etc/corosync/authkey", "/etc/hafen/pki/ca-key.pem"];
 
 /// Whether the content of a file must not be shown.
@@ -48,10 +49,11 @@ pub fn is_secret(host: &Host, path: &str) -> bool {
     SECRETS.iter().any(|secret| place.may_be(&Place::of(&host.paths.at(secret))))
 }
 
-/// A pattern as it is kept: an absolute path, whose last part may have `*`, without `//` and `/./`.
+/// Validates a pattern and returns its stored form: an absolute path without `//` and `/./`, whose last component may contain
+/// `*`.
 ///
 /// # Errors
-/// When it is none, or means files that differ by their nature.
+/// If the pattern is malformed, or matches host-specific files.
 pub fn check_pattern(pattern: &str) -> Result<String, SetupError> {
     let path = Path::new(pattern);
     let plain = |part: Component<'_>| matches!(part, Component::RootDir | Component::Normal(_));
@@ -72,7 +74,7 @@ pub fn check_pattern(pattern: &str) -> Result<String, SetupError> {
     Ok(normal)
 }
 
-/// A path without `//` and `/./`, as agreed files are named.
+/// Removes `//` and `/./` from a path. Synchronised files are named in this form.
 pub fn normal(path: &str) -> String {
     Path::new(path).components().collect::<PathBuf>().to_string_lossy().into_owned()
 }
@@ -85,10 +87,10 @@ fn wrong(pattern: &str, why: &str) -> SetupError {
     SetupError::input(format!("'{pattern}' cannot be an agreed file: {why}"), mend)
 }
 
-/// Where a path really leads, through links and by whatever name.
+/// A resolved path, used to recognise a file behind symbolic and hard links.
 struct Place {
     path: PathBuf,
-    /// Device and inode of the file that is there.
+    /// Device and inode, if the file exists.
     file: Option<(u64, u64)>,
 }
 
@@ -100,7 +102,7 @@ impl Place {
         Self { path: real, file }
     }
 
-    /// Whether this one, whose last part may have `*`, can mean another one.
+    /// Whether this path, whose last component may contain `*`, can refer to `other`.
     fn may_be(&self, other: &Self) -> bool {
         let name = |path: &Path| path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         let same_name =
@@ -109,8 +111,8 @@ impl Place {
     }
 }
 
-/// Looks where a path or pattern leads on this host: a link, or a second name of a file, makes nothing an agreed file that
-/// cannot be one.
+/// Rejects a path or pattern that resolves to a host-specific file or directory, so that a symbolic or hard link cannot bypass
+/// the exclusions.
 fn must_not_lead_to_own(host: &Host, path: &str) -> Result<(), SetupError> {
     let place = Place::of(&host.paths.at(path));
     if NOWHERE.iter().any(|folder| place.path.starts_with(Place::of(&host.paths.at(folder)).path)) {
@@ -125,7 +127,7 @@ fn must_not_lead_to_own(host: &Host, path: &str) -> Result<(), SetupError> {
     Ok(())
 }
 
-/// Whether a path is meant by a pattern.
+/// Whether `path` matches `pattern`.
 fn matches(pattern: &str, path: &str) -> bool {
     let (Some((folder, last)), Some((own_folder, name))) = (pattern.rsplit_once('/'), path.rsplit_once('/'))
     else {
@@ -134,7 +136,7 @@ fn matches(pattern: &str, path: &str) -> bool {
     folder == own_folder && matches_name(last, name)
 }
 
-/// `*` stands for any number of characters.
+/// Matches a file name against a pattern in which `*` matches any number of characters.
 fn matches_name(pattern: &str, name: &str) -> bool {
     let mut parts = pattern.split('*');
     let Some(mut rest) = name.strip_prefix(parts.next().unwrap_or_default()) else { return false };
@@ -147,10 +149,10 @@ fn matches_name(pattern: &str, name: &str) -> bool {
     rest.ends_with(last)
 }
 
-/// The patterns that users of this cluster added.
+/// Returns the patterns that users have added.
 ///
 /// # Errors
-/// When the file that holds them is wrong.
+/// If the file of patterns is invalid.
 pub fn patterns(host: &Host) -> Result<Vec<String>, SetupError> {
     let mut patterns = Vec::new();
     for line in lines(host)? {
@@ -168,17 +170,17 @@ pub fn patterns(host: &Host) -> Result<Vec<String>, SetupError> {
     Ok(patterns)
 }
 
-/// The patterns as they are written, right or wrong.
+/// Returns the patterns as written, without validation.
 fn lines(host: &Host) -> Result<Vec<String>, SetupError> {
     let text = disk::read_text_optional(&host.paths.agreed_patterns())?.unwrap_or_default();
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
     Ok(lines.map(str::to_owned).collect())
 }
 
-/// Adds a pattern. Whether it is new.
+/// Adds a pattern. Returns whether it is new.
 ///
 /// # Errors
-/// When it cannot be one.
+/// If the pattern is invalid.
 pub fn add_pattern(host: &Host, pattern: &str) -> Result<bool, SetupError> {
     let pattern = check_pattern(pattern)?;
     must_not_lead_to_own(host, &pattern)?;
@@ -191,15 +193,15 @@ pub fn add_pattern(host: &Host, pattern: &str) -> Result<bool, SetupError> {
     Ok(true)
 }
 
-/// Removes a pattern; the files stay where they are. Whether it was there.
+/// Removes a pattern, but not its files. Returns whether it was present.
 ///
 /// # Errors
-/// When it is one of those that always are agreed.
+/// If it is one of the built-in [`PATTERNS`].
 pub fn remove_pattern(host: &Host, pattern: &str) -> Result<bool, SetupError> {
     if PATTERNS.contains(&normal(pattern).as_str()) {
         return Err(SetupError::input(format!("'{pattern}' is always the same on all hosts"), ""));
     }
-    // A line that is wrong can be removed, too.
+    // Read the lines unvalidated, so that an invalid one can be removed too.
     let mut all = lines(host)?;
     let before = all.len();
     all.retain(|own| own != pattern && normal(own) != normal(pattern));
@@ -219,10 +221,10 @@ fn write_patterns(host: &Host, all: &[String]) -> Result<(), SetupError> {
     disk::write_whole(&host.paths.agreed_patterns(), text.as_bytes(), 0o644)
 }
 
-/// All agreed files of this host, and those that were agreed and are gone.
+/// Lists this host's synchronised files, including recorded ones that have been deleted.
 ///
 /// # Errors
-/// When one cannot be read, or there are too many.
+/// If a file cannot be read, or there are too many.
 pub fn list(host: &Host) -> Result<Vec<FileState>, SetupError> {
     let record = record(host)?;
     let own = patterns(host)?;
@@ -276,7 +278,7 @@ fn existing(host: &Host, pattern: &str) -> Result<Vec<String>, SetupError> {
 
 const NOT_AGREED: &str = "is not among the agreed files of";
 
-/// Whether a host refused a file because it does not know that it is to be the same everywhere.
+/// Whether a host refused a file because none of its patterns matches it.
 pub(crate) fn is_not_agreed(error: &SetupError) -> bool {
     matches!(error, SetupError::Refused { what, .. } if what.contains(NOT_AGREED))
 }
@@ -294,10 +296,10 @@ fn must_be_agreed(host: &Host, path: &str) -> Result<(), SetupError> {
     ))
 }
 
-/// The bytes of an agreed file; none when it is not there.
+/// Reads a synchronised file. Returns `None` if it does not exist.
 ///
 /// # Errors
-/// When the file is not agreed, or cannot be read.
+/// If the file is not synchronised, or cannot be read.
 pub fn fetch(host: &Host, path: &str) -> Result<Option<FileContent>, SetupError> {
     must_be_agreed(host, path)?;
     let place = host.paths.at(path);
@@ -306,10 +308,11 @@ pub fn fetch(host: &Host, path: &str) -> Result<Option<FileContent>, SetupError>
     Ok(Some(FileContent::new(&bytes, metadata.permissions().mode() & 0o7777)))
 }
 
-/// Replaces an agreed file if it still is what the asker takes it for; what was there is kept.
+/// Replaces a synchronised file if its digest is still `expected`, or deletes it if `content` is `None`. The old content is
+/// backed up.
 ///
 /// # Errors
-/// When the file is not agreed, or is something else meanwhile.
+/// If the file is not synchronised, or has changed in the meantime.
 pub fn put(
     host: &Host,
     path: &str,
@@ -323,7 +326,7 @@ pub fn put(
     if digest.as_deref() != expected {
         let wanted = content.and_then(FileContent::bytes).map(|bytes| disk::sha256_hex(&bytes));
         if digest.is_some() && digest == wanted {
-            // An earlier command that was killed is being carried out still.
+            // The content is already there: a request of an earlier, killed command was still being executed.
             return Ok(());
         }
         return Err(SetupError::conflict(
@@ -352,19 +355,16 @@ pub fn put(
 fn record(host: &Host) -> Result<BTreeMap<String, String>, SetupError> {
     let path = host.paths.agreed_record();
     let Some(bytes) = disk::read_optional(&path)? else { return Ok(BTreeMap::new()) };
-    // A record that is lost makes conflicts of what differs: nothing is overwritten without being asked for.
+    // Treat a corrupt record as empty. Every difference is then a conflict, so nothing is overwritten unless the user asks.
     Ok(serde_json::from_slice(&bytes).unwrap_or_default())
 }
 
-/// Whether all hosts agreed on this content of a file.
+/// Whether `content` is what all hosts last had in common for this file.
 pub(crate) fn is_agreed(host: &Host, path: &str, content: &[u8]) -> bool {
     record(host).is_ok_and(|record| record.get(path) == Some(&disk::sha256_hex(content)))
 }
 
-/// Remembers that all hosts have these files with these digests.
-///
-/// # Errors
-/// When it cannot be written.
+/// Records that all hosts have these files with these digests.
 pub fn agree_here(host: &Host, digests: &BTreeMap<String, String>) -> Result<(), SetupError> {
     let mut all = record(host)?;
     let before = all.clone();

@@ -1,4 +1,4 @@
-//! Having other hosts deliver an alert: as a test, or where this host does not reach the receiver.
+//! Asks other hosts to deliver an alert, as a test or because this host cannot reach the receiver.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -10,14 +10,14 @@ use hafen_operations::alerts::Message;
 use crate::request::PeerRequest;
 use crate::{Host, SetupError, services};
 
-/// Longer than a delivery may take.
+/// Timeout of the request. It is longer than that of a delivery.
 const TIMEOUT: Duration = Duration::from_secs(40);
 const NAME_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Delivers a message to a target of a configuration.
 pub type Deliver = fn(&Cib, &str, &Message) -> Result<(), String>;
 
-/// Has each of these hosts deliver its message, all at once.
+/// Asks each of these hosts to deliver its message, in parallel.
 pub fn deliver_from(
     host: &Host,
     target: &str,
@@ -44,7 +44,7 @@ pub fn deliver_from(
     })
 }
 
-/// A host's name with this host's domain, if there is one. Mail servers may refuse short names.
+/// Appends this host's domain, if any, to a short host name. Mail servers may refuse short names.
 pub fn full_name(name: &str) -> String {
     let domain = || services::output(Path::new("hostname"), &["--domain"], NAME_TIMEOUT).ok();
     match (!name.contains('.')).then(domain).flatten().as_deref().map(str::trim) {

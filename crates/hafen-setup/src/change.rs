@@ -1,16 +1,16 @@
-//! Changing corosync.conf on all hosts: agreed by all before it happens on any.
+//! Changes corosync.conf on all hosts with a two-phase commit. Hosts with different files could disagree about the node list and
+//! quorum, so no host replaces its file before all have accepted the new one. The steps are:
 //!
-//! 1. Every host tells its text, and its version of Corosync; they must be the same.
-//! 2. Every host keeps the new text beside the old one (`Prepare`): from now on no other change can begin.
-//! 3. Every host renames it into place (`Commit`).
-//! 4. Corosync reloads, on all hosts.
+//! - Compare: every host reports its file and its version of Corosync. They must be the same everywhere.
+//! - `Prepare`: every host stores the new text beside the old one. This blocks other changes.
+//! - `Commit`: every host renames the new file over the old one.
+//! - Reload: Corosync reloads on all hosts, and each is asked whether it runs the new version.
 //!
-//! 5. Every Corosync is asked whether it runs with it.
+//! If this partition has quorum, hosts that are off need not take part. They fetch the change when they return.
 //!
-//! Hosts that are off need not agree, where this part of the cluster has quorum: they take the change over when they are back.
-//!
-//! Killed before 3, the next change finds what is prepared and, after a minute, replaces it. Killed in 3, it finds some hosts
-//! ahead of others that have the same text prepared, and completes it.
+//! If the command is killed before the commit, the next change replaces the prepared file once it is a minute old. If it is
+//! killed during the commit, the next change finds the new text committed on some hosts and prepared on the others, and completes
+//! the commit.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -27,31 +27,31 @@ use crate::running::{self, Depth};
 use crate::token::TokenStore;
 use crate::{Kind, SetupError, agreed, disk, roster};
 
-/// A preparation that is older belongs to a change that died.
+/// Age after which a prepared file is assumed to belong to an interrupted change.
 const PREPARED_MAXIMUM: Duration = Duration::from_secs(60);
-/// How long a host may take for one step.
+/// Timeout of one step on one host.
 const STEP_TIMEOUT: Duration = Duration::from_secs(30);
-/// The path of the file, as hosts see it.
+/// Path of corosync.conf, as the hosts name it.
 pub(crate) const PATH: &str = "/etc/corosync/corosync.conf";
 
 const OTHER_UNDER_WAY: &str = "another change of corosync.conf is under way at";
 
-/// Whether a change did not happen because another one had begun.
+/// Whether a change was refused because another one is in progress.
 pub(crate) fn is_other_under_way(error: &SetupError) -> bool {
     matches!(error, SetupError::Refused { what, .. } if what.contains(OTHER_UNDER_WAY))
 }
 
-/// What a host has.
+/// State of corosync.conf on one host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Held {
     text: String,
     digest: String,
     prepared: Option<String>,
-    /// The version of its Corosync, where that is known.
+    /// The host's version of Corosync, if known.
     corosync: Option<String>,
 }
 
-/// Asks every one of these hosts, all at once. The answers by name.
+/// Sends a request to all these hosts in parallel. Returns the replies by host name.
 pub(crate) fn ask_all(
     host: &Host,
     credentials: &Credentials,
@@ -86,16 +86,17 @@ fn held(host: &Host) -> Result<Held, SetupError> {
     })
 }
 
-/// The SHA-256 of what is prepared on this host.
+/// Returns the SHA-256 of this host's prepared corosync.conf, if there is one.
 pub(crate) fn prepared_digest(host: &Host) -> Result<Option<String>, SetupError> {
     Ok(disk::read_optional(&host.paths.corosync_conf_prepared())?.map(|bytes| disk::sha256_hex(&bytes)))
 }
 
-/// Changes the configuration on all hosts but those in `without` and those that are off, and has Corosync take it. The new text.
+/// Changes corosync.conf on all hosts except those in `without` and those that are off, and reloads Corosync. Returns the new
+/// text.
 ///
 /// # Errors
-/// When a host cannot be reached, has another configuration, or refuses; nothing is changed then. When a host is lost on the
-/// way, the error says so, and the next change completes this one.
+/// If a host is unreachable, has a different configuration or refuses, nothing is changed. If a host is lost during the commit,
+/// the error names it, and the next change completes this one.
 pub fn change(
     host: &Host,
     without: &BTreeSet<String>,
@@ -113,7 +114,7 @@ pub fn change(
     let others: Vec<NodeEntry> =
         host.others(&before).into_iter().filter(|node| !without.contains(&node.name)).collect();
     if conf == before {
-        // An earlier run may have been killed before Corosync heard of it.
+        // An earlier run may have been killed before it reloaded Corosync.
         host.services.reload_corosync()?;
         running::until(host, &credentials, &others, &conf, Depth::Corosync)?;
         return Ok(own_text.unwrap_or(host.corosync_text()?.unwrap_or_default()));
@@ -168,7 +169,7 @@ fn replace(
     ))
 }
 
-/// Completes a change that died while hosts took it over. The text of this host, if that changed.
+/// Completes a change that was interrupted during its commit. Returns this host's new text, if it changed.
 fn complete_earlier(
     host: &Host,
     credentials: &Credentials,
@@ -198,7 +199,8 @@ fn complete_earlier(
     Ok(own.then_some(newest.text))
 }
 
-/// The newest configuration, and the hosts that do not have it yet, but are ready for it. None where all have the same.
+/// Returns the newest configuration, and the hosts that have prepared but not committed it. Returns `None` if all hosts have the
+/// same file.
 fn newest(all: &BTreeMap<String, Held>) -> Result<Option<(Held, Vec<String>)>, SetupError> {
     let mut newest: Option<(u64, &Held)> = None;
     let mut broken = None;
@@ -242,7 +244,7 @@ fn newest(all: &BTreeMap<String, Held>) -> Result<Option<(Held, Vec<String>)>, S
     ))
 }
 
-/// What this host and others have.
+/// Collects the state of corosync.conf from this host and `others`.
 fn held_by_all(
     host: &Host,
     credentials: &Credentials,
@@ -262,7 +264,7 @@ fn held_by_all(
         }
         all.insert(name, held);
     }
-    // A host of an earlier version tells its Corosync among its facts only.
+    // Older releases report Corosync's version only in their facts.
     let facts = ask_all(host, credentials, &silent_on_version, &PeerRequest::Facts, STEP_TIMEOUT);
     for (name, answer) in facts {
         if let (Ok(PeerReply::Facts(facts)), Some(Ok(held))) = (answer, all.get_mut(&name)) {
@@ -272,7 +274,7 @@ fn held_by_all(
     all
 }
 
-/// Corosync supports a reload only where all hosts run the same version of it.
+/// Fails unless all hosts run the same version of Corosync, which supports a reload only then.
 fn one_corosync<'a>(all: impl Iterator<Item = (&'a str, &'a Held)>) -> Result<(), SetupError> {
     let mut versions: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (name, held) in all {
@@ -294,20 +296,20 @@ fn one_corosync<'a>(all: impl Iterator<Item = (&'a str, &'a Held)>) -> Result<()
     ))
 }
 
-/// Looks whether Corosync can be reloaded on all hosts but those in `without`. Hosts that do not answer are not counted.
+/// Checks that Corosync can be reloaded on all hosts except those in `without`. Hosts that do not reply are ignored.
 ///
 /// # Errors
-/// When they run different versions of it: hosts and versions are named.
+/// If they run different versions of Corosync. The error names the hosts and versions.
 pub fn must_be_one_corosync(host: &Host, without: &BTreeSet<String>) -> Result<(), SetupError> {
     let all = held_by_those_that_answer(host, without)?;
     one_corosync(all.iter().map(|(name, held)| (name.as_str(), held)))
 }
 
-/// Looks whether corosync.conf can be changed on all hosts but those in `without`, before anything is done that needs it. Hosts that
-/// do not answer are not counted.
+/// Checks in advance that corosync.conf can be changed on all hosts except those in `without`. Hosts that do not reply are
+/// ignored.
 ///
 /// # Errors
-/// When they have different files, one of them a broken one, or different versions of Corosync.
+/// If the files differ, one is invalid, or the versions of Corosync differ.
 pub(crate) fn must_be_possible(host: &Host, without: &BTreeSet<String>) -> Result<(), SetupError> {
     let all = held_by_those_that_answer(host, without)?;
     one_corosync(all.iter().map(|(name, held)| (name.as_str(), held)))?;
@@ -341,10 +343,10 @@ fn all_must_answer(name: &str, error: &SetupError) -> SetupError {
     }
 }
 
-/// The first half of a change, at each host.
+/// Runs the prepare phase on this host.
 ///
 /// # Errors
-/// When this host has another configuration, another change is under way, or Corosync does not understand the new text.
+/// If this host's file does not have the digest `base`, another change is in progress, or Corosync rejects the new text.
 pub(crate) fn prepare_here(host: &Host, base: &str, text: &str) -> Result<(), SetupError> {
     let own = held(host)?;
     if own.digest != base {
@@ -369,10 +371,10 @@ pub(crate) fn prepare_here(host: &Host, base: &str, text: &str) -> Result<(), Se
     disk::write_whole(&path, text.as_bytes(), 0o644)
 }
 
-/// Has Corosync read a text that may become this host's configuration.
+/// Has Corosync validate a candidate for this host's corosync.conf.
 ///
 /// # Errors
-/// With what Corosync finds wrong in it.
+/// With the error that Corosync reports.
 pub(crate) fn test(host: &Host, text: &[u8]) -> Result<(), SetupError> {
     let trial = host.paths.run_dir().join("corosync.conf.trial");
     disk::write_whole(&trial, text, 0o600)?;
@@ -381,10 +383,10 @@ pub(crate) fn test(host: &Host, text: &[u8]) -> Result<(), SetupError> {
     tested
 }
 
-/// The second half of a change, at each host; done already, it does nothing.
+/// Runs the commit phase on this host. Repeating it is harmless.
 ///
 /// # Errors
-/// When nothing of that digest is prepared.
+/// If neither the prepared nor the current file has this digest.
 pub(crate) fn commit_here(host: &Host, digest: &str) -> Result<(), SetupError> {
     let (from, to) = (host.paths.corosync_conf_prepared(), host.paths.corosync_conf());
     if prepared_digest(host)?.as_deref() == Some(digest) {
@@ -406,10 +408,7 @@ pub(crate) fn commit_here(host: &Host, digest: &str) -> Result<(), SetupError> {
     agreed::agree_here(host, &BTreeMap::from([(PATH.to_owned(), digest.to_owned())]))
 }
 
-/// Forgets what is prepared, if it is that.
-///
-/// # Errors
-/// When it cannot be removed.
+/// Removes the prepared file if it has this digest.
 pub(crate) fn abandon_here(host: &Host, digest: &str) -> Result<(), SetupError> {
     if prepared_digest(host)?.as_deref() == Some(digest) {
         disk::remove(&host.paths.corosync_conf_prepared())?;

@@ -1,8 +1,9 @@
-//! A host that was away: whether it is still of its cluster, and what was changed meanwhile.
+//! Rejoin of a host that was away: finds out whether it is still a member, and fetches a newer corosync.conf.
 //!
-//! Hosts that are off do not keep the others from changing corosync.conf. With its old file a host cannot join the ring: Corosync
-//! ends where others have a newer one. So a host that sees no other one asks them, and takes over what they agreed on.
-//! Hosts that it does not know yet send it their file instead (see [`crate::offer`]).
+//! The cluster can change corosync.conf while a host is off. That host cannot join the ring with its old file, because Corosync
+//! exits when the others have a newer version. So a host that does not see all others asks the missing ones, and installs the
+//! file that they agreed on, or learns that it was removed. Members that it does not know yet send it their file instead (see
+//! [`crate::offer`]).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,40 +16,40 @@ use crate::request::{PeerReply, PeerRequest};
 use crate::services::Service;
 use crate::{SetupError, agreed, disk, leave, offer, ring_check, roster};
 
-/// How long a host may take to answer.
+/// Timeout of a request to another host.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// What a removed host is told.
+/// Message shown on a host that was removed.
 pub const REMOVED: &str = "This host was removed from the cluster: run `hafen leave` here first, then `hafen join HOST` with a new token";
 
-/// This host's place in its cluster.
+/// This host's membership status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Place {
-    /// Its Corosync sees all others, or one that it does not see still counts this host.
+    /// The local Corosync sees all other hosts, or a host outside the ring still accepts this one as a member.
     Among,
-    /// Its Corosync sees others. The rest does not answer, or cannot tell.
+    /// The local Corosync sees some other hosts. The rest do not reply, or their replies are inconclusive.
     Missing,
-    /// It is alone, and no other host said that it was removed.
+    /// This host is alone in its ring, and is not known to be removed.
     Alone,
-    /// It was removed. It may be alone, or among others that were removed with it.
+    /// This host was removed. It may be alone, or in a ring with hosts that were removed with it.
     Removed,
-    /// It was alone with an old corosync.conf, and has that of the others now.
+    /// This host had an old corosync.conf, and has installed the current one.
     CaughtUp,
     /// Another host has a newer corosync.conf, which this host cannot install by itself.
     Outdated,
-    /// Its Corosync does not start, since it does not reach all members of the ring.
+    /// Corosync is kept from starting, because this host cannot reach all members of the ring.
     KeptOut,
 }
 
-/// What the other hosts answered.
+/// Summary of the other hosts' replies.
 #[derive(Debug, Default)]
 struct Answers {
     /// The text of each corosync.conf, by host.
     texts: BTreeMap<String, String>,
-    /// How many said that this host is none of theirs.
+    /// Number of hosts that refused this one as not a member.
     strange: usize,
-    /// How many of them said that this is agreed there.
+    /// Number of hosts in `strange` whose corosync.conf without this host is agreed.
     agreed: usize,
-    /// How many are on, and have certificates of another authority: it was renewed without this host.
+    /// Number of hosts that are up, but have certificates of another CA: it was renewed without this host.
     renewed: usize,
 }
 
@@ -72,7 +73,8 @@ fn ask(host: &Host, credentials: &Credentials, others: &[NodeEntry]) -> Answers 
 }
 
 impl Answers {
-    /// The newest configuration that is newer than this host's and lists it, and who has it.
+    /// Returns the name of the host with the newest corosync.conf, and its text. Only a file that is newer than ours and lists
+    /// this host counts.
     fn newer(&self, host: &Host, own: &CorosyncConf) -> Option<(&str, &str)> {
         let id = own.node(&host.name)?.id;
         let newer = self.texts.iter().filter_map(|(name, text)| {
@@ -90,19 +92,19 @@ impl Answers {
         is_agreed(host, credentials, &own.node(name)?, text).then_some(text)
     }
 
-    /// Whether all hosts that answered say that this one is none of theirs.
+    /// Whether a host refused this one as not a member, and none accepted it.
     fn say_removed(&self) -> bool {
         self.strange > 0 && self.texts.is_empty()
     }
 }
 
-/// Whether the other hosts say that this one was removed.
+/// Whether the other hosts report that this one was removed.
 pub(crate) fn is_removed(host: &Host, credentials: &Credentials, conf: &CorosyncConf) -> bool {
     ask(host, credentials, &host.others(conf)).say_removed()
 }
 
-/// Whether others agreed to go on without this host, and nothing that runs there counts it any more. Hosts that were removed together
-/// with it may still list it.
+/// Whether the cluster has agreed to remove this host, so that its running members do not count it. Hosts that were removed
+/// together with it may still list it.
 pub(crate) fn is_out(host: &Host, conf: &CorosyncConf) -> bool {
     if offer::pending(&host.paths).is_some_and(|received| !received.lists(conf.node(&host.name).as_ref())) {
         return true;
@@ -112,18 +114,16 @@ pub(crate) fn is_out(host: &Host, conf: &CorosyncConf) -> bool {
     answers.agreed > 0 && answers.agreed == answers.strange && answers.newer(host, conf).is_none()
 }
 
-/// Looks after this host's place while its Corosync does not see all hosts.
+/// Determines this host's membership status, and installs a newer corosync.conf if needed. Called while Corosync does not see all
+/// hosts.
 ///
 /// # Errors
-/// When this host is in no cluster, or the newer configuration cannot be taken over.
+/// If this host is in no cluster, or the newer configuration cannot be installed.
 pub fn look(host: &Host) -> Result<Place, SetupError> {
     look_with(host, || host.lock().map(Some))
 }
 
-/// The same, for a command that holds this host's lock.
-///
-/// # Errors
-/// As [`look`].
+/// Variant of [`look`] for a command that already holds this host's lock.
 pub(crate) fn look_locked(host: &Host) -> Result<Place, SetupError> {
     look_with(host, || Ok(None))
 }
@@ -169,7 +169,7 @@ fn look_with(
     let is_old = |running: u64| running < conf.config_version();
     let is_current = |text: &String| Some(text) == own_text.as_ref();
     if answers.texts.values().any(is_current) && host.services.running_config_version().is_some_and(is_old) {
-        // An earlier look ended before Corosync had it.
+        // An earlier check installed the file, but was interrupted before Corosync loaded it.
         renew_corosync(host)?;
         return Ok(Place::CaughtUp);
     }
@@ -199,7 +199,7 @@ fn catch_up(
     Ok(Place::CaughtUp)
 }
 
-/// Whether a host's file is what all agreed on there: one that was edited by hand is brought to others by its user.
+/// Whether `text` is the agreed corosync.conf on `node`. A file that was edited by hand is not fetched: the user distributes it.
 fn is_agreed(host: &Host, credentials: &Credentials, node: &NodeEntry, text: &str) -> bool {
     let asked =
         host.connect(credentials, node).and_then(|mut client| client.ask(&PeerRequest::Files, TIMEOUT));
@@ -208,13 +208,13 @@ fn is_agreed(host: &Host, credentials: &Credentials, node: &NodeEntry, text: &st
     files.iter().any(|file| file.path == change::PATH && file.digest == digest && file.agreed == digest)
 }
 
-/// Whether this host's corosync.conf is what all hosts agreed on.
+/// Whether this host's corosync.conf is the one that all hosts agreed on.
 pub(crate) fn is_agreed_here(host: &Host) -> bool {
     let text = host.corosync_text().ok().flatten();
     text.is_some_and(|text| agreed::is_agreed(host, change::PATH, text.as_bytes()))
 }
 
-/// Whether this host's own file was edited since it was the same on all hosts.
+/// Whether this host's corosync.conf was edited since it was last identical on all hosts.
 fn was_edited(host: &Host) -> Result<bool, SetupError> {
     let own = agreed::list(host)?.into_iter().find(|file| file.path == change::PATH);
     Ok(own.is_some_and(|file| file.agreed.is_some() && file.agreed != file.digest))
@@ -229,12 +229,12 @@ fn take_over(host: &Host, text: &str) -> Result<(), SetupError> {
     renew_corosync(host)
 }
 
-/// Starts Corosync with the file that is there. It ended by itself if it met the others with its old one; while rings form without it,
-/// it takes no other.
+/// Starts or restarts Corosync with the installed file. Corosync has exited if it met the other hosts with its old file, and it
+/// does not load a new file while rings form without it.
 fn renew_corosync(host: &Host) -> Result<(), SetupError> {
     if !host.services.runs(Service::Corosync)? {
         host.services.start(Service::Corosync)?;
-        // It may have been starting already, with its old file.
+        // Check the version: Corosync may already have been starting with its old file.
         if host.services.running_config_version() == Some(host.corosync_conf()?.config_version()) {
             return Ok(());
         }

@@ -1,4 +1,4 @@
-//! When Corosync notices the loss of a host.
+//! The timeouts after which Corosync detects the loss of a host.
 
 use hafen_operations::Detection;
 use hafen_protocol::quorum::known_after_ms;
@@ -6,7 +6,7 @@ use hafen_protocol::quorum::known_after_ms;
 use crate::corosync_conf::CorosyncConf;
 use crate::{Host, SetupError};
 
-/// As Corosync runs, or else as its configuration says.
+/// Returns the timeouts of the running Corosync, falling back to those in corosync.conf.
 pub fn of(host: &Host) -> Result<Detection, SetupError> {
     let conf = host.corosync_conf()?;
     let (token_ms, consensus_ms) = configured(&conf);

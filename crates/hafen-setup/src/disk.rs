@@ -1,4 +1,4 @@
-//! Files that are whole or not there: written beside their place, synced, and renamed into it.
+//! File helpers. Writes are atomic: a temporary file beside the target is synced, then renamed over it.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};
@@ -8,16 +8,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::SetupError;
 
-/// The ending of a file that is not whole yet.
+/// Suffix of temporary files.
 pub const PARTIAL_SUFFIX: &str = ".hafen-new";
-/// No file that Hafen handles is longer (4 MiB).
+/// Size limit of the files that Hafen reads here (4 MiB).
 pub const FILE_BYTES_MAXIMUM: u64 = 4 << 20;
 
-/// Writes a file as a whole: afterwards the path holds either what it held before or all of `bytes`.
-/// Each writer has a temporary file of its own, so of several at once the last one wins.
+/// Writes a file atomically: afterwards it holds either its old content or all of `bytes`. Each writer has its own temporary
+/// file, so the last of several concurrent writers wins.
 ///
 /// # Errors
-/// When the system refuses; the old content is still there then.
+/// On an I/O error. The old content is intact, unless only the final sync of the directory failed.
 pub fn write_whole(path: &Path, bytes: &[u8], mode: u32) -> Result<(), SetupError> {
     static WRITES: AtomicU64 = AtomicU64::new(0);
     let folder = path.parent().unwrap_or(Path::new("/"));
@@ -34,7 +34,7 @@ pub fn write_whole(path: &Path, bytes: &[u8], mode: u32) -> Result<(), SetupErro
     sync_folder(folder)
 }
 
-/// Removes the temporary files of killed writers. One that cannot be removed disturbs nobody.
+/// Removes the temporary files of killed writers. Errors are ignored, since a leftover is harmless.
 fn remove_leftovers(folder: &Path, name: &str) {
     let has_ended = |writer: &str| {
         let process: u32 = writer.strip_prefix('.')?.split_once('-')?.0.parse().ok()?;
@@ -43,7 +43,7 @@ fn remove_leftovers(folder: &Path, name: &str) {
     for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
         let found = entry.file_name();
         let writer = found.to_str().and_then(|found| found.strip_prefix(name)?.strip_suffix(PARTIAL_SUFFIX));
-        // Earlier releases did not name the writer.
+        // Temporary files of earlier releases have no process ID in their name.
         if writer.is_some_and(|writer| writer.is_empty() || has_ended(writer) == Some(true)) {
             let _ = fs::remove_file(entry.path());
         }
@@ -51,7 +51,7 @@ fn remove_leftovers(folder: &Path, name: &str) {
 }
 
 fn write_new(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
-    // What a killed run left is not trusted to have the right mode.
+    // A file left by a killed run may have the wrong mode.
     match fs::remove_file(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => {}
@@ -62,18 +62,12 @@ fn write_new(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
     file.sync_all()
 }
 
-/// Makes the names in a folder durable.
-///
-/// # Errors
-/// When the system refuses.
+/// Syncs a directory, which makes its entries durable.
 pub fn sync_folder(folder: &Path) -> Result<(), SetupError> {
     File::open(folder).and_then(|file| file.sync_all()).map_err(SetupError::system("sync", folder))
 }
 
-/// Creates a folder and those above it; its own mode is set when it was not there.
-///
-/// # Errors
-/// When the system refuses.
+/// Creates a directory and its parents. `mode` is set only on the directory itself, and only if it is new.
 pub fn create_folder(folder: &Path, mode: u32) -> Result<(), SetupError> {
     if folder.is_dir() {
         return Ok(());
@@ -83,10 +77,10 @@ pub fn create_folder(folder: &Path, mode: u32) -> Result<(), SetupError> {
         .map_err(SetupError::system("set the mode of", folder))
 }
 
-/// A file's bytes; `None` when there is none.
+/// Reads a file. Returns `None` if it does not exist.
 ///
 /// # Errors
-/// When it cannot be read, or is longer than [`FILE_BYTES_MAXIMUM`].
+/// If it cannot be read, or is longer than [`FILE_BYTES_MAXIMUM`].
 pub fn read_optional(path: &Path) -> Result<Option<Vec<u8>>, SetupError> {
     let file = match File::open(path) {
         Ok(file) => file,
@@ -106,18 +100,12 @@ pub fn read_optional(path: &Path) -> Result<Option<Vec<u8>>, SetupError> {
     Ok(Some(bytes))
 }
 
-/// A file's bytes.
-///
-/// # Errors
-/// When it is not there, cannot be read, or is too long.
+/// Like [`read_optional`], but a missing file is an error.
 pub fn read(path: &Path) -> Result<Vec<u8>, SetupError> {
     read_optional(path)?.ok_or_else(|| SetupError::system("read", path)(io::ErrorKind::NotFound.into()))
 }
 
-/// A text file; `None` when there is none.
-///
-/// # Errors
-/// As [`read_optional`], and when it is not UTF-8.
+/// Like [`read_optional`], but the content must be UTF-8.
 pub fn read_text_optional(path: &Path) -> Result<Option<String>, SetupError> {
     let Some(bytes) = read_optional(path)? else { return Ok(None) };
     String::from_utf8(bytes).map(Some).map_err(|_| {
@@ -125,10 +113,7 @@ pub fn read_text_optional(path: &Path) -> Result<Option<String>, SetupError> {
     })
 }
 
-/// Removes a file that may be gone already.
-///
-/// # Errors
-/// When it is there and cannot be removed.
+/// Removes a file. A missing file is not an error.
 pub fn remove(path: &Path) -> Result<(), SetupError> {
     match fs::remove_file(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
@@ -138,10 +123,7 @@ pub fn remove(path: &Path) -> Result<(), SetupError> {
     }
 }
 
-/// Removes a folder with all in it; it may be gone already.
-///
-/// # Errors
-/// When it is there and cannot be removed.
+/// Removes a directory recursively. A missing directory is not an error.
 pub fn remove_folder(path: &Path) -> Result<(), SetupError> {
     match fs::remove_dir_all(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
@@ -151,16 +133,13 @@ pub fn remove_folder(path: &Path) -> Result<(), SetupError> {
     }
 }
 
-/// The SHA-256 of some bytes in hexadecimal digits.
+/// Returns the SHA-256 of `bytes` in hexadecimal.
 pub fn sha256_hex(bytes: &[u8]) -> String {
     let digest = ring::digest::digest(&ring::digest::SHA256, bytes);
     digest.as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// Random bytes of the kernel.
-///
-/// # Errors
-/// When the kernel gives none.
+/// Returns random bytes from the kernel.
 pub fn random<const N: usize>() -> Result<[u8; N], SetupError> {
     let mut bytes = [0; N];
     ring::rand::SecureRandom::fill(&ring::rand::SystemRandom::new(), &mut bytes).map_err(|_| {
@@ -194,7 +173,7 @@ mod tests {
     #[test]
     fn the_next_write_removes_what_a_killed_writer_left() {
         let folder = tempfile::tempdir().expect("a folder");
-        // Process 1 always runs, and no process ID is as high as the others.
+        // Process 1 always runs, and 99999999 is above any process ID.
         let kept = ["file.1-0.hafen-new", "file.99999999-0", "other.99999999-0.hafen-new"];
         for name in kept.iter().chain(&["file.99999999-0.hafen-new", "file.hafen-new"]) {
             fs::write(folder.path().join(name), "half").expect("written");

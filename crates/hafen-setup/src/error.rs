@@ -1,45 +1,42 @@
-//! What can go wrong while a cluster is set up.
+//! Errors of cluster setup.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// What kind of failure it is; programs and exit statuses go by this.
+/// Class of a failure. Callers and exit statuses depend on it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Kind {
-    /// The command line, a token or a file is wrong: asking again changes nothing.
+    /// The command line, a token or a file is invalid. Retrying does not help.
     Input,
-    /// The cluster or this host is in a state in which it cannot be done.
+    /// The state of the cluster or of this host does not allow the operation.
     State,
-    /// Another host or a program did not answer: trying again may help.
+    /// Another host or a program did not respond. Retrying may help.
     Unreachable,
     /// Two hosts have changed the same thing.
     Conflict,
-    /// This system refused something.
+    /// A local system call failed.
     System,
 }
 
-/// An error whose text says what was wrong, where, and what to do.
+/// An error whose text names the problem, its location and the next step.
 #[derive(Debug, thiserror::Error)]
 pub enum SetupError {
-    /// Refused, here or at another host.
+    /// The operation was refused, by this host or another.
     #[error("{what}{}{mend}", separator(what, mend))]
     Refused {
-        /// What kind of failure.
         kind: Kind,
-        /// What was wrong and where, in a sentence without its full stop.
+        /// The problem and its location, as a sentence without a full stop.
         what: String,
-        /// What to do; may be empty.
+        /// Hint for fixing it. May be empty.
         mend: String,
     },
-    /// This system refused something.
+    /// A local system call failed.
     #[error("cannot {doing} {path}: {source}")]
     System {
-        /// What was tried.
+        /// The attempted action, as a verb: "read", "write".
         doing: &'static str,
-        /// On what.
         path: PathBuf,
-        /// What the system said.
         source: io::Error,
     },
 }
@@ -53,33 +50,28 @@ fn separator(what: &str, mend: &str) -> &'static str {
 }
 
 impl SetupError {
-    /// The input is wrong.
     pub fn input(what: impl Into<String>, mend: impl Into<String>) -> Self {
         Self::Refused { kind: Kind::Input, what: what.into(), mend: mend.into() }
     }
 
-    /// It cannot be done in this state.
     pub fn state(what: impl Into<String>, mend: impl Into<String>) -> Self {
         Self::Refused { kind: Kind::State, what: what.into(), mend: mend.into() }
     }
 
-    /// Somebody does not answer.
     pub fn unreachable(what: impl Into<String>, mend: impl Into<String>) -> Self {
         Self::Refused { kind: Kind::Unreachable, what: what.into(), mend: mend.into() }
     }
 
-    /// Two versions of the same thing.
     pub fn conflict(what: impl Into<String>, mend: impl Into<String>) -> Self {
         Self::Refused { kind: Kind::Conflict, what: what.into(), mend: mend.into() }
     }
 
-    /// To be given to `map_err`: the system refused.
+    /// Returns a closure for `map_err` that wraps an I/O error.
     pub fn system(doing: &'static str, path: impl AsRef<Path>) -> impl FnOnce(io::Error) -> Self {
         let path = path.as_ref().to_owned();
         move |source| Self::System { doing, path, source }
     }
 
-    /// What kind of failure it is.
     pub fn kind(&self) -> Kind {
         match self {
             Self::Refused { kind, .. } => *kind,

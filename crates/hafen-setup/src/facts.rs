@@ -1,4 +1,4 @@
-//! What a host tells about itself, for checks of the whole cluster.
+//! The facts that a host reports about itself, for cluster-wide checks.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,26 +7,24 @@ use crate::clock;
 use crate::host::Host;
 use crate::network::InterfaceAddress;
 
-/// Facts of one host. Fields that are added have defaults, so that hosts of several versions understand each other.
+/// Facts of one host. New fields must have defaults, so that different releases can exchange them.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Facts {
-    /// Its name.
     pub name: String,
-    /// Its version of Hafen.
+    /// Version of Hafen.
     pub version: String,
-    /// Its clock, in milliseconds since the Unix epoch.
+    /// The host's clock, in milliseconds since the Unix epoch.
     pub wall_ms: u64,
-    /// Its addresses.
     pub addresses: Vec<InterfaceAddress>,
-    /// The numbers of the hosts that its Corosync sees.
+    /// Node IDs of the hosts that its Corosync sees.
     pub ring_members: Vec<u32>,
-    /// Whether its Corosync has quorum; none when it does not answer.
+    /// Whether its Corosync has quorum. `None` if Corosync does not respond.
     pub quorate: Option<bool>,
-    /// Whether a quorum device is configured and does not vote for it.
+    /// Whether a quorum device is configured and does not vote for this host.
     #[serde(default)]
     pub lacks_device_vote: bool,
-    /// What else the check wants to know.
+    /// Further facts for `hafen check`.
     pub check: CheckFacts,
 }
 
@@ -43,7 +41,7 @@ pub fn lacks_device_vote(host: &Host) -> bool {
         && host.services.quorum_device_votes() == Some(false)
 }
 
-/// Gathers the facts of this host. What cannot be found out is left empty.
+/// Gathers this host's facts. Those that cannot be determined stay empty.
 pub fn gather(host: &Host) -> Facts {
     Facts {
         name: host.name.clone(),

@@ -1,8 +1,8 @@
-//! Fence devices as they are written when a cluster is set up: where they may run, and who wins when two hosts shoot at once.
+//! Generates the XML of fence devices during setup, with their location constraints and delays.
 //!
-//! A device that shoots one host is kept off that host by a location rule. And the shot at the host with the lowest number
-//! waits: when two hosts lose sight of each other and both shoot, the lower-numbered one has shot the other before that one's
-//! wait is over.
+//! A device that fences a single host is banned from that host. If two hosts lose contact and fence each other at the same
+//! moment, both could be powered off. So fencing the host with the lowest node ID is delayed, and that host fences the other one
+//! first.
 
 use std::collections::BTreeMap;
 
@@ -12,23 +12,22 @@ use hafen_cib::views::FencingDevice;
 use crate::SetupError;
 use crate::corosync_conf::NodeEntry;
 
-/// How long the shot at the lowest-numbered host waits, in seconds: longer than a switch takes for its work.
+/// Default delay before the host with the lowest node ID is fenced, in seconds. It is longer than a power switch takes to act.
 pub const DELAY_SECONDS_DEFAULT: u32 = 5;
 
-/// A fence device as it is wanted.
+/// Specification of a fence device.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Device {
-    /// Its id in the configuration.
+    /// The resource ID.
     pub id: String,
-    /// Its agent without its class: `fence_ipmilan`, `external/rackpdu`.
+    /// The agent without its class: `fence_ipmilan`, `external/rackpdu`.
     pub agent: String,
-    /// Its parameters.
     pub parameters: BTreeMap<String, String>,
-    /// The hosts that it shoots; empty: the device's own parameters say so, or it is asked.
+    /// The hosts that the device fences. If empty, its own parameters define them, or the device is queried.
     pub shoots: Vec<String>,
 }
 
-/// What is written for a device.
+/// The XML of a device.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeviceXml {
     /// For the section `resources`.
@@ -38,19 +37,16 @@ pub struct DeviceXml {
 }
 
 impl Device {
-    /// Reads `AGENT[:name=value,...]`. `host_list` or `pcmk_host_list` says whom it shoots.
-    ///
-    /// # Errors
-    /// When it cannot be read.
+    /// Parses `AGENT[:name=value,...]`. The targets come from `pcmk_host_list`.
     pub fn parse(text: &str) -> Result<Self, SetupError> {
         let (agent, pairs) = split(text);
         Self::of(agent, &pairs)
     }
 
-    /// A device of an agent with these parameters, each as `name=value`.
+    /// Creates a device from an agent and its parameters, each as `name=value`.
     ///
     /// # Errors
-    /// When one of them is no name of an agent or no parameter.
+    /// If the agent's name or a parameter is invalid, or a parameter is repeated.
     pub fn of(agent: &str, pairs: &[String]) -> Result<Self, SetupError> {
         let wrong = |what: String| {
             let mend = "Write it as AGENT:name=value,name=value, such as fence_ipmilan:ip=10.0.0.9,pcmk_host_list=host1";
@@ -84,14 +80,15 @@ impl Device {
         Ok(Self { id, agent: agent.to_owned(), parameters, shoots })
     }
 
-    /// The device with its location rules and its delay, for these hosts.
+    /// Returns the XML of the device, with its location constraint and its delay for a cluster of `hosts`.
     pub fn xml(&self, hosts: &[NodeEntry], delay_seconds: u32) -> DeviceXml {
         let mut parameters = self.parameters.clone();
         if let Some(delay) = self.delay(hosts, delay_seconds) {
             parameters.entry("pcmk_delay_base".to_owned()).or_insert(delay);
         }
         if self.agent == "fence_ipmilan" {
-            // By default it sleeps 2 s before it reads the power state. The state is the proof, and it is polled until it is off.
+            // By default the agent sleeps 2 s before it reads the power state. That is unnecessary: the state is the proof, and
+            // is polled until it is off.
             parameters.entry("power_wait".to_owned()).or_insert_with(|| "0".to_owned());
         }
         let id = escape(&self.id);
@@ -119,10 +116,10 @@ impl Device {
         DeviceXml { resource, constraints }
     }
 
-    /// A device whose parameters name the outlet is for the one host of that outlet, in a cluster of these hosts.
+    /// Restricts a device whose parameters name a fixed outlet to the one host on that outlet.
     ///
     /// # Errors
-    /// When it is not clear which host that is.
+    /// If it is unclear which host that is.
     pub fn aim(&mut self, hosts: &[NodeEntry]) -> Result<(), SetupError> {
         let node = |host: &NodeEntry| format!("<node id=\"{}\" uname=\"{}\"/>", host.id, escape(&host.name));
         let nodes: String = hosts.iter().map(node).collect();
@@ -161,8 +158,8 @@ impl Device {
         }
     }
 
-    /// The delay of the shot at the host with the lowest number; in Pacemaker's form by target where the device shoots others
-    /// too.
+    /// Returns the `pcmk_delay_base` that delays fencing the host with the lowest node ID. Uses Pacemaker's per-target form if
+    /// the device may fence other hosts too.
     fn delay(&self, hosts: &[NodeEntry], seconds: u32) -> Option<String> {
         let first = hosts.iter().min_by_key(|node| node.id)?;
         match self.shoots.as_slice() {
@@ -173,7 +170,7 @@ impl Device {
     }
 }
 
-/// A text as the value of an XML attribute.
+/// Escapes text for an XML attribute value.
 pub(crate) fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for char in text.chars() {
@@ -189,15 +186,15 @@ pub(crate) fn escape(text: &str) -> String {
     escaped
 }
 
-/// The agent of `AGENT[:name=value,...]`, and its parameters as they stand there.
+/// Splits `AGENT[:name=value,...]` into the agent and its unparsed parameters.
 pub fn split(text: &str) -> (&str, Vec<String>) {
-    // The agent may have a class and a provider of its own kind: `stonith:external/ssh:hostlist=a`.
+    // The agent may have a class prefix and a plugin directory: `stonith:external/ssh:hostlist=a`.
     let plain = text.strip_prefix("stonith:").unwrap_or(text);
     let (agent, rest) = plain.split_once(':').unwrap_or((plain, ""));
     (agent, split_pairs(rest))
 }
 
-/// Splits at commas, but not at `\,`, which stands for a comma.
+/// Splits at commas. `\,` is a literal comma.
 fn split_pairs(text: &str) -> Vec<String> {
     let mut pairs = vec![String::new()];
     let mut chars = text.chars().peekable();

@@ -1,4 +1,4 @@
-//! Comparing the agreed files of all hosts, and bringing them together.
+//! Compares the synchronised files of all hosts, and pushes or pulls them.
 
 mod corosync;
 
@@ -13,41 +13,41 @@ use crate::peer::Credentials;
 use crate::request::{FileContent, FileState, PeerReply, PeerRequest};
 use crate::{SetupError, disk, roster, running};
 
-/// How long a host may take to answer.
+/// Timeout of a request to another host.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// The list of agreed files.
+/// The file that lists the user's patterns of synchronised files.
 const LIST: &str = "/etc/hafen/files.conf";
 
-/// What all hosts have.
+/// State of the synchronised files on all hosts.
 #[derive(Debug, Default)]
 pub struct Survey {
     /// By path, then by host.
     pub files: BTreeMap<String, BTreeMap<String, FileState>>,
-    /// Hosts that answered, this one among them.
+    /// Hosts that replied, including this one.
     pub hosts: BTreeSet<String>,
-    /// Hosts that did not, and why.
+    /// Hosts that are off or did not reply, each with the reason.
     pub silent: BTreeMap<String, String>,
 }
 
-/// How a file stands.
+/// Result of comparing a file across the hosts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Standing {
-    /// The same on all hosts that answered.
+    /// Identical on all hosts that replied.
     Same,
-    /// One version on some hosts; the others still have what was agreed last, or nothing: pushing the new one loses nothing.
+    /// Some hosts have the same new version. The others have the last agreed version or no file, so pushing loses nothing.
     Newer {
         /// The hosts that have the new version.
         on: BTreeSet<String>,
     },
-    /// Several hosts have changed it, or nobody knows what was agreed.
+    /// Hosts have changed the file in different ways, or the last agreed version is unknown.
     Conflict {
-        /// The hosts of each version; `None` is that the file is not there.
+        /// The hosts by digest of their copy. `None` means that the file is missing.
         versions: BTreeMap<Option<String>, BTreeSet<String>>,
     },
 }
 
 impl Survey {
-    /// How a file stands.
+    /// Compares a file across the hosts.
     pub fn standing(&self, path: &str) -> Standing {
         let empty = BTreeMap::new();
         let states = self.files.get(path).unwrap_or(&empty);
@@ -71,16 +71,16 @@ impl Survey {
         }
     }
 
-    /// The files that are not the same everywhere.
+    /// Returns the files that differ between hosts.
     pub fn differing(&self) -> Vec<&str> {
         self.files.keys().map(String::as_str).filter(|path| self.standing(path) != Standing::Same).collect()
     }
 }
 
-/// Asks all hosts what they have.
+/// Collects the state of the synchronised files from all hosts.
 ///
 /// # Errors
-/// When this host is in no cluster.
+/// If this host is in no cluster.
 pub fn survey(host: &Host) -> Result<Survey, SetupError> {
     let (credentials, others) = cluster(host)?;
     let mut survey = Survey::default();
@@ -106,8 +106,9 @@ pub fn survey(host: &Host) -> Result<Survey, SetupError> {
     Ok(survey)
 }
 
-/// This host's credentials and the other hosts. They are looked for at the addresses with which Corosync runs, too: those of the
-/// file may be wrong. Where the file is broken, the hosts that were known last count: one of them has a better one.
+/// Returns this host's credentials and the other hosts. The addresses in corosync.conf may be wrong, so those of the running
+/// Corosync are tried first. If the file is unreadable, the last known hosts are used, so that a good copy can be pulled from one
+/// of them.
 fn cluster(host: &Host) -> Result<(Credentials, Vec<NodeEntry>), SetupError> {
     let credentials = host.credentials()?;
     let running = host.services.running_nodes();
@@ -129,14 +130,14 @@ fn cluster(host: &Host) -> Result<(Credentials, Vec<NodeEntry>), SetupError> {
         let Some(node) = others.iter_mut().find(|node| node.id == running.id) else { continue };
         if node.addresses != running.addresses {
             let written = std::mem::replace(&mut node.addresses, running.addresses);
-            // Above the numbers of links: what counts here is only that there is one more way.
+            // Keep the file's addresses as fallbacks, under numbers above those of real links.
             node.addresses.extend(written.into_iter().map(|(link, address)| (link + LINKS_MAXIMUM, address)));
         }
     }
     Ok((credentials, others))
 }
 
-/// The bytes of a file on a host.
+/// Fetches a file from another host.
 fn fetch(
     host: &Host,
     credentials: &Credentials,
@@ -150,10 +151,11 @@ fn fetch(
     }
 }
 
-/// How this host's copy of a file differs from another host's, as a unified diff. Secrets are only said to differ.
+/// Returns a unified diff between this host's copy of a file and another host's. For secrets and binary files it only reports
+/// that they differ.
 ///
 /// # Errors
-/// When the other host does not answer.
+/// If the other host does not reply.
 pub fn diff(host: &Host, path: &str, other: &str) -> Result<String, SetupError> {
     let path = &agreed::normal(path);
     let (credentials, others) = cluster(host)?;
@@ -190,45 +192,42 @@ fn as_text(bytes: Option<&[u8]>) -> Option<String> {
     }
 }
 
-/// What came of one file at one host.
+/// Result of pushing one file to one host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pushed {
-    /// The file.
+    /// The file, or `*` if the host is off or did not reply.
     pub path: String,
-    /// The host.
     pub host: String,
-    /// What came of it.
     pub outcome: Outcome,
 }
 
-/// What came of pushing a file.
+/// Outcome of pushing a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// Replaced there (what was there is kept).
+    /// The file was replaced, and the old copy backed up.
     Written,
-    /// Left as it is: it was changed there too.
+    /// Skipped, because the other host's copy was changed too.
     Conflict,
-    /// Left as it is: it is not on this host, and pushing does not remove.
+    /// Skipped, because the file is missing on this host and [`Push::remove`] is not set.
     MissingHere,
-    /// It could not be done.
     Failed(String),
 }
 
-/// How to push.
+/// Options of [`push`].
 #[derive(Debug, Clone, Default)]
 pub struct Push {
-    /// Only these files; empty: all agreed files.
+    /// The files to push. Empty means all synchronised files.
     pub paths: Vec<String>,
-    /// Replace what was changed on other hosts too.
+    /// Also replace copies that were changed on the other hosts.
     pub overwrite: bool,
-    /// Remove on the other hosts what is not on this one.
+    /// Delete files from the other hosts if they are missing on this one.
     pub remove: bool,
 }
 
-/// Brings this host's files to all others. What was changed there is left alone unless the user says otherwise.
+/// Copies this host's files to all others. A copy that was changed there is replaced only with `overwrite`.
 ///
 /// # Errors
-/// When a named file is not agreed, or this host is in no cluster.
+/// If a named file is not synchronised, or this host is in no cluster.
 pub fn push(host: &Host, how: &Push) -> Result<Vec<Pushed>, SetupError> {
     let paths = how.paths.iter().map(|path| agreed::normal(path)).collect();
     let how = &Push { paths, ..how.clone() };
@@ -247,7 +246,7 @@ pub fn push(host: &Host, how: &Push) -> Result<Vec<Pushed>, SetupError> {
         ));
     }
     let mut moved = BTreeSet::new();
-    // A push that was killed may have brought the file everywhere, and have told no Corosync of it.
+    // A killed push may have copied the file to all hosts without reloading Corosync.
     let is_late = is_meant(how, change::PATH) && corosync::is_late(host, &survey)?;
     if is_late || is_meant(how, change::PATH) && survey.standing(change::PATH) != Standing::Same {
         must_be_sound(host)?;
@@ -265,7 +264,7 @@ pub fn push(host: &Host, how: &Push) -> Result<Vec<Pushed>, SetupError> {
     for path in meant(how, &survey) {
         let states = &survey.files[path];
         let own = states.get(&host.name).and_then(|state| state.digest.clone());
-        // A host that is off takes corosync.conf over by itself when it is back.
+        // A host that is off fetches corosync.conf by itself when it returns.
         let mut same = survey.silent.keys().all(|name| path == change::PATH && off.contains(name));
         for node in others.iter().filter(|node| survey.hosts.contains(&node.name)) {
             let outcome = push_one(host, &credentials, node, path, &own, states.get(&node.name), how);
@@ -290,7 +289,7 @@ pub fn push(host: &Host, how: &Push) -> Result<Vec<Pushed>, SetupError> {
     Ok(pushed)
 }
 
-/// What is to be pushed, in this order: first the list of agreed files, without which a host refuses those that are new there.
+/// Returns the files to push. The list of patterns comes first, because a host refuses files that its own list does not match.
 fn meant<'a>(how: &Push, survey: &'a Survey) -> Vec<&'a String> {
     let list_is_newer = matches!(survey.standing(LIST), Standing::Newer { .. });
     let goes = |path: &&String| is_meant(how, path) || (*path == LIST && list_is_newer);
@@ -299,10 +298,11 @@ fn meant<'a>(how: &Push, survey: &'a Survey) -> Vec<&'a String> {
     paths
 }
 
-/// Makes files the same on all hosts from now on, and tells the other hosts. Whether the pattern is new, and what came of telling.
+/// Adds a pattern of synchronised files, and pushes the list to the other hosts. Returns whether the pattern is new, and the
+/// results of the push.
 ///
 /// # Errors
-/// When it cannot be a pattern.
+/// If the pattern is invalid.
 pub fn add(host: &Host, pattern: &str) -> Result<(bool, Vec<Pushed>), SetupError> {
     let new = agreed::add_pattern(host, pattern)?;
     if host.corosync_text()?.is_none() || host.credentials().is_err() {
@@ -312,12 +312,12 @@ pub fn add(host: &Host, pattern: &str) -> Result<(bool, Vec<Pushed>), SetupError
     Ok((new, push(host, &how)?))
 }
 
-/// Whether a file is among what is pushed.
+/// Whether the options select this file.
 fn is_meant(how: &Push, path: &str) -> bool {
     how.paths.is_empty() || how.paths.iter().any(|meant| meant == path)
 }
 
-/// A corosync.conf that was edited by hand is only brought to others when it can work.
+/// Validates corosync.conf, so that a broken manual edit is not pushed to other hosts.
 fn must_be_sound(host: &Host) -> Result<(), SetupError> {
     let conf = host.corosync_conf()?;
     match corosync_conf::check(&conf).into_iter().find(|finding| finding.is_error) {
@@ -365,7 +365,7 @@ fn push_one(
     })
 }
 
-/// All hosts remember what is the same now.
+/// Records on all hosts that these files are identical.
 fn agree(
     host: &Host,
     credentials: &Credentials,
@@ -376,15 +376,16 @@ fn agree(
         return Ok(());
     }
     agreed::agree_here(host, &digests)?;
-    // A host that misses this takes its own copy for a change later: a question to the user, and nothing lost.
+    // Errors are ignored. A host that misses this later treats its copy as changed, which needs the user's decision but loses
+    // nothing.
     ask_all(host, credentials, others, &PeerRequest::Agree { digests }, TIMEOUT);
     Ok(())
 }
 
-/// Takes another host's copy of a file; this host's own is kept among the replaced files.
+/// Replaces this host's copy of a file with another host's. The old copy is backed up.
 ///
 /// # Errors
-/// When that host does not answer, or has no such file.
+/// If that host does not reply, or does not have the file.
 pub fn pull(host: &Host, path: &str, other: &str) -> Result<(), SetupError> {
     let path = &agreed::normal(path);
     let _lock = host.lock()?;

@@ -16,27 +16,24 @@ use crate::request::Target;
 use crate::services::Services;
 use crate::{Paths, SetupError, disk};
 
-/// How long a command waits for another one that changes this host's set-up.
+/// Timeout for acquiring the setup lock while another command holds it.
 const LOCK_PATIENCE: Duration = Duration::from_secs(3);
-/// Between two looks.
+/// Pause between two attempts to acquire the lock.
 const LOCK_PAUSE: Duration = Duration::from_millis(20);
 
 /// This host, as the functions of this crate see it.
 #[derive(Debug, Clone)]
 pub struct Host {
-    /// Its files.
     pub paths: Paths,
-    /// Its name in the cluster: `uname -n`, unless the daemon's configuration has another.
+    /// The host's name in the cluster: `uname -n`, unless the daemon's configuration overrides it.
     pub name: String,
-    /// Its addresses.
     pub addresses: Vec<InterfaceAddress>,
-    /// Its services.
     pub services: Services,
-    /// The port of the daemons of this cluster.
+    /// The TCP port on which this cluster's daemons listen.
     pub peer_port: u16,
 }
 
-/// What is read of the daemon's configuration.
+/// The fields of the daemon's configuration that this crate needs.
 #[derive(Deserialize)]
 struct DaemonPart {
     host: Option<String>,
@@ -44,17 +41,17 @@ struct DaemonPart {
     pki_dir: Option<PathBuf>,
 }
 
-/// Held while one command changes this host's set-up; the kernel lets it go however the command ends.
+/// Lock held while a command changes this host's setup. The kernel releases it however the command ends.
 #[derive(Debug)]
 pub struct SetupLock {
     _file: File,
 }
 
 impl Host {
-    /// The host that this process runs on, with its files below a root folder.
+    /// Returns the host that this process runs on, with its files under the root of `paths`.
     ///
     /// # Errors
-    /// When the system does not tell its addresses, or a file of the configuration is broken.
+    /// If its addresses cannot be read, or a configuration file is invalid.
     pub fn this(paths: Paths) -> Result<Self, SetupError> {
         let name = rustix::system::uname().nodename().to_string_lossy().into_owned();
         let services = Services::find(&paths)?;
@@ -78,19 +75,19 @@ impl Host {
         })
     }
 
-    /// Where this host's certificates are.
+    /// Returns the directory of this host's certificates.
     ///
     /// # Errors
-    /// When the daemon's configuration is broken.
+    /// If the daemon's configuration is invalid.
     pub fn pki_dir(&self) -> Result<PathBuf, SetupError> {
         let named = self.daemon_part()?.and_then(|part| part.pki_dir);
         Ok(named.map_or_else(|| self.paths.pki_dir(), |folder| self.paths.at(folder)))
     }
 
-    /// Lets no second command change this host's set-up at the same time.
+    /// Acquires the lock that keeps two commands from changing this host's setup at once.
     ///
     /// # Errors
-    /// When another one does.
+    /// If another command holds it for too long.
     pub fn lock(&self) -> Result<SetupLock, SetupError> {
         let folder = self.paths.run_dir();
         hafen_sys::closed_folder(&folder).map_err(SetupError::system("create", &folder))?;
@@ -101,7 +98,7 @@ impl Host {
         loop {
             match file.try_lock() {
                 Ok(()) => return Ok(SetupLock { _file: file }),
-                // A short while is nothing: a program that another thread starts holds all locks until it runs.
+                // Retry briefly: a child process forked by another thread inherits all locks until it calls exec.
                 Err(TryLockError::WouldBlock) if Instant::now() < end => thread::sleep(LOCK_PAUSE),
                 Err(TryLockError::WouldBlock) => {
                     return Err(SetupError::unreachable(
@@ -114,18 +111,15 @@ impl Host {
         }
     }
 
-    /// This host's corosync.conf as text; none when there is none.
-    ///
-    /// # Errors
-    /// When it cannot be read.
+    /// Returns the text of this host's corosync.conf, or `None` if it does not exist.
     pub fn corosync_text(&self) -> Result<Option<String>, SetupError> {
         disk::read_text_optional(&self.paths.corosync_conf())
     }
 
-    /// This host's corosync.conf.
+    /// Reads and parses this host's corosync.conf.
     ///
     /// # Errors
-    /// When there is none, or it cannot be understood.
+    /// If it is missing or invalid.
     pub fn corosync_conf(&self) -> Result<CorosyncConf, SetupError> {
         let path = self.paths.corosync_conf();
         let text = self.corosync_text()?.ok_or_else(|| {
@@ -143,10 +137,10 @@ impl Host {
         parse_conf(&text, &path.display().to_string())
     }
 
-    /// This host's certificate and key.
+    /// Loads this host's certificate and key.
     ///
     /// # Errors
-    /// When they are not there, or broken.
+    /// If they are missing or invalid.
     pub fn credentials(&self) -> Result<Credentials, SetupError> {
         Credentials::load(&self.pki_dir()?)
     }
@@ -156,10 +150,10 @@ impl Host {
         conf.nodes().into_iter().filter(|node| node.name != self.name).collect()
     }
 
-    /// Where the daemon of a host listens, on each link.
+    /// Returns the address of a host's peer port on each link.
     ///
     /// # Errors
-    /// When one of its addresses is a name that does not resolve.
+    /// If one of its addresses is a name that does not resolve.
     pub fn targets(&self, node: &NodeEntry) -> Result<Vec<Target>, SetupError> {
         let mut targets = Vec::new();
         for (&link, address) in &node.addresses {
@@ -175,10 +169,10 @@ impl Host {
         Ok(targets)
     }
 
-    /// A connection to the daemon of a host, over the first link that works.
+    /// Connects to a host's daemon over the first link that works.
     ///
     /// # Errors
-    /// When none works; the error is that of the first link.
+    /// If no link works. The error is that of the first link.
     pub fn connect(&self, credentials: &Credentials, node: &NodeEntry) -> Result<PeerClient, SetupError> {
         let mut first = None;
         for target in self.targets(node)? {
@@ -194,7 +188,7 @@ impl Host {
     }
 }
 
-/// Understands a corosync.conf, or says where it cannot be understood.
+/// Parses a corosync.conf. `place` names its origin in the error.
 pub(crate) fn parse_conf(text: &str, place: &str) -> Result<CorosyncConf, SetupError> {
     text.parse().map_err(|error| {
         SetupError::state(
@@ -216,7 +210,7 @@ mod tests {
         let paths = Paths::new(folder.path());
         let services = Services::find(&paths).expect("services");
         let host = Host { paths, name: "a".into(), addresses: Vec::new(), services, peer_port: PORT_DEFAULT };
-        // As an earlier release left it.
+        // An earlier release left the lock file readable by all users.
         let path = host.paths.run_dir().join("setup.lock");
         std::fs::create_dir_all(host.paths.run_dir()).expect("made");
         std::fs::write(&path, "").expect("written");

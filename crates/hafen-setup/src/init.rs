@@ -1,4 +1,4 @@
-//! `hafen init`: a cluster of one host, ready for the next one.
+//! `hafen init`: creates a cluster of one host, which others can then join.
 
 mod asked;
 
@@ -21,53 +21,54 @@ use crate::{SetupError, change, clock, corosync_conf, disk, renewal, resolve, st
 
 mod defaults;
 
-/// Bytes of Corosync's key.
+/// Length of Corosync's key in bytes.
 const AUTHKEY_BYTES: usize = 256;
-/// Links of a cluster, at most.
+/// Limit of links in a cluster.
 const LINKS_MAXIMUM: usize = 8;
-/// The number of the first host.
+/// Node ID of the first host.
 const FIRST_ID: u32 = 1;
-/// Corosync's port for multicast; it uses the one below it too.
+/// Corosync's multicast port. It also uses the port below this one.
 const MCAST_PORT: u16 = 5405;
 
-/// What `hafen init` is told.
+/// Options of `hafen init`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Options {
-    /// The cluster's name; none: `hafen`.
+    /// The cluster's name. The default is `hafen`.
     pub name: Option<String>,
-    /// The network of the first link; none: this host's only one.
+    /// The network of the first link. The default is this host's only network.
     pub bind: Option<String>,
-    /// The networks of more links.
+    /// The networks of further links.
     pub links: Vec<String>,
-    /// Within how many milliseconds a lost host is to be noticed.
+    /// Target time for detecting a lost host, in milliseconds.
     pub detection_ms: Option<u64>,
-    /// The address of udp multicast, instead of knet.
+    /// Multicast address. Selects the udp transport instead of knet.
     pub mcast: Option<IpAddr>,
-    /// Whether Corosync encrypts; none: wherever it can.
+    /// Whether Corosync encrypts. The default is to encrypt if the transport can.
     pub encryption: Option<bool>,
     /// Fence devices.
     pub fence: Vec<Device>,
-    /// How long the shot at the lowest-numbered host waits, in seconds.
+    /// Delay before the host with the lowest node ID is fenced, in seconds.
     pub fence_delay_seconds: Option<u32>,
 }
 
-/// What came of it.
+/// Result of `hafen init`.
 #[derive(Debug)]
 pub struct Report {
     /// The cluster's name.
     pub cluster: String,
-    /// Whether the cluster was there before.
+    /// Whether the cluster already existed.
     pub was_there: bool,
-    /// What the user should know.
+    /// Messages for the user.
     pub notes: Vec<String>,
-    /// The line for the next host.
+    /// The command that joins the next host.
     pub join_line: String,
 }
 
-/// Begins a cluster on this host. Called again, it completes what was interrupted, or makes a new token.
+/// Creates a cluster on this host. A repeated call completes an interrupted run, or issues a new token.
 ///
 /// # Errors
-/// When the options are wrong, this host is in another cluster, or a service does not start; files are as before then.
+/// If the options are invalid, this host is in another cluster, or Corosync does not start; the files are then as before. If the
+/// daemon does not start, the files stay, and the next call continues.
 pub fn init(host: &Host, options: &Options) -> Result<Report, SetupError> {
     let _lock = host.lock()?;
     let pending = interrupted(host, Operation::Init)?;
@@ -80,7 +81,7 @@ pub fn init(host: &Host, options: &Options) -> Result<Report, SetupError> {
         }
     }
     if *host.services.manager() == Manager::Nobody {
-        // Tells so, before anything is changed.
+        // This fails without a service manager, before anything is changed.
         host.services.runs(Service::Corosync)?;
     }
     let was_there = pending.is_some();
@@ -113,7 +114,7 @@ pub fn init(host: &Host, options: &Options) -> Result<Report, SetupError> {
     })
 }
 
-/// In a cluster already: everything runs, and there is a new token.
+/// Handles a host that is already in a cluster: starts the services, and issues a new token.
 fn again(host: &Host, options: &Options, conf: &CorosyncConf) -> Result<Report, SetupError> {
     let cluster = conf.cluster_name().unwrap_or_default().to_owned();
     if options.name.as_ref().is_some_and(|name| *name != cluster) {
@@ -134,7 +135,7 @@ fn again(host: &Host, options: &Options, conf: &CorosyncConf) -> Result<Report, 
     Ok(Report { cluster, was_there: true, notes, join_line: join_line(host, conf, &token) })
 }
 
-/// What the options lead to.
+/// The configuration derived from the options.
 struct Wanted {
     cluster: String,
     encrypted: bool,
@@ -173,7 +174,7 @@ fn begin(host: &Host, options: &Options, notes: &mut Vec<String>) -> Result<Pend
     Pending::begin(&host.paths, Operation::Init, &files)
 }
 
-/// The certificates and keys of a host: path, content and mode.
+/// Returns a host's certificates and keys as files: path, content and mode.
 pub(crate) fn pki_files<'a>(
     authority: &'a Authority,
     key: &'a HostKey,
@@ -187,7 +188,7 @@ pub(crate) fn pki_files<'a>(
     ]
 }
 
-/// Puts the files in place and starts the services; takes everything back where Corosync will not have it.
+/// Installs the pending files and starts the services. Rolls back if Corosync rejects the configuration or does not start.
 fn complete(host: &Host, pending: Pending, resumed: bool, notes: &mut Vec<String>) -> Result<(), SetupError> {
     let tested = test(host, &pending);
     if let Err(error) = tested {
@@ -214,7 +215,7 @@ fn complete(host: &Host, pending: Pending, resumed: bool, notes: &mut Vec<String
     pending.finish()
 }
 
-/// Has Corosync read the configuration with the key as it is kept until both are put in place.
+/// Has Corosync validate the pending configuration with the pending key, before either is installed.
 fn test(host: &Host, pending: &Pending) -> Result<(), SetupError> {
     let text = pending.read(change::PATH)?.unwrap_or_default();
     let mut conf = parse_conf(&String::from_utf8_lossy(&text), change::PATH)?;
@@ -284,7 +285,7 @@ fn links(host: &Host, options: &Options) -> Result<Vec<InterfaceAddress>, SetupE
     Ok(links)
 }
 
-/// Whether Corosync encrypts.
+/// Decides whether Corosync encrypts, and rejects options that conflict with multicast.
 fn encrypted(options: &Options, links: usize) -> Result<bool, SetupError> {
     let Some(group) = options.mcast else { return Ok(options.encryption.unwrap_or(true)) };
     if !group.is_multicast() {
@@ -331,8 +332,8 @@ fn configuration(
             let mut interface = Section::new("interface");
             interface.set("linknumber", "0");
             if group.is_ipv6() {
-                // Corosync looks for IPv4 only with this transport. It binds to the exact address of each host then, which it
-                // takes from the nodelist: a bindnetaddr would differ from host to host, and the file must not.
+                // This transport defaults to IPv4. With IPv6, Corosync binds to each host's exact address, which it takes from
+                // the node list. A `bindnetaddr` would differ between hosts, but the file must be identical.
                 totem.set("ip_version", "ipv6");
             } else {
                 interface.set("bindnetaddr", links[0].network().to_string());
@@ -365,7 +366,7 @@ fn configuration(
     }
 }
 
-/// What the configuration of a new cluster holds.
+/// Returns the XML of a new cluster's CIB.
 fn initial_cib(
     host: &Host,
     options: &Options,
@@ -422,7 +423,7 @@ fn initial_cib(
     ))
 }
 
-/// The daemon's configuration; the first host names what the cluster's configuration begins with.
+/// Returns the text of daemon.json. On the `first` host it names the file of the initial CIB.
 pub(crate) fn daemon_json(cluster: &str, peer_port: u16, first: bool, node: Option<&str>) -> String {
     let mut json = serde_json::json!({
         "cluster": cluster,
@@ -447,10 +448,10 @@ fn own_entry(host: &Host, conf: &CorosyncConf) -> Result<NodeEntry, SetupError> 
     })
 }
 
-/// A new token of this host.
+/// Issues a join token on this host. Returns it with the join command.
 ///
 /// # Errors
-/// When this host is in no cluster, or its authority's files are missing.
+/// If this host is in no cluster, or the CA's files are missing.
 pub fn token(host: &Host, lifetime_seconds: u64) -> Result<(Token, String), SetupError> {
     let conf = host.corosync_conf()?;
     let token = new_token(host, &conf, lifetime_seconds)?;
@@ -466,8 +467,8 @@ fn new_token(host: &Host, conf: &CorosyncConf, lifetime_seconds: u64) -> Result<
     store.create(own.id, fingerprint, clock::wall_seconds(), lifetime_seconds)
 }
 
-/// The line that brings a host in, with a name where the name leads to the right address. The token comes by the standard
-/// input: all users of a host can read its command lines.
+/// Returns the command that joins a host. It uses this host's name if that resolves to the right address. The token is passed on
+/// standard input, because all users of a host can read command lines.
 fn join_line(host: &Host, conf: &CorosyncConf, token: &Token) -> String {
     let address =
         conf.node(&host.name).and_then(|node| node.addresses.into_values().next()).unwrap_or_default();

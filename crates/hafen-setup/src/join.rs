@@ -1,4 +1,9 @@
-//! `hafen join`: this host becomes one of a cluster.
+//! `hafen join`: adds this host to a cluster.
+//!
+//! A join changes corosync.conf on all members and can be killed at any step, which must not leave a listed host without
+//! credentials. So this host stores its key and everything that it receives as pending files before it confirms the join, and a
+//! repeated run continues with the same key. The host gets its vote only once it runs. An earlier vote could cost the cluster its
+//! quorum when another host is lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -22,47 +27,47 @@ use crate::services::{Manager, Service};
 use crate::token::Token;
 use crate::{Kind, SetupError, agreed, change, disk, migration, renewal, resolve, start};
 
-/// How long the host that is asked may take: it asks all others.
+/// Timeout of a request to the admitting host, which contacts all others.
 const TIMEOUT: Duration = Duration::from_secs(120);
-/// How long the changes of others may take until this host has its vote.
+/// How long to wait for other changes of corosync.conf while enabling this host's vote.
 const VOTE_TIMEOUT: Duration = Duration::from_secs(30);
-/// Between two tries.
+/// Pause between two attempts to enable the vote.
 const VOTE_PAUSE: Duration = Duration::from_millis(500);
 const KEY: &str = "/etc/hafen/pki/host-key.pem";
 const CERTIFICATE: &str = "/etc/hafen/pki/host.pem";
 const AUTHORITY: &str = "/etc/hafen/pki/ca.pem";
-/// Kept while the join is under way, never put in place.
+/// The certificate request. It is kept only during the join.
 const REQUEST: &str = "/etc/hafen/pki/host-request.pem";
 
-/// What `hafen join` is told.
+/// Options of `hafen join`.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// The host to ask: a name or an address, with a port or without.
+    /// The host to contact: a name or an address, with an optional port.
     pub host: String,
     /// The token as it was printed.
     pub token: String,
-    /// This host's address on a link, where it cannot be told from the networks.
+    /// This host's address by link number, for links where the networks do not determine it.
     pub addresses: BTreeMap<u8, String>,
 }
 
-/// What came of it.
+/// Result of `hafen join`.
 #[derive(Debug)]
 pub struct Report {
     /// The cluster's name.
     pub cluster: String,
-    /// Whether this host was a member before.
+    /// Whether this host was already a member.
     pub was_there: bool,
     /// All hosts of the cluster.
     pub hosts: Vec<String>,
-    /// What the user should know.
+    /// Messages for the user.
     pub notes: Vec<String>,
 }
 
-/// Makes this host a member. Called again, it completes what was interrupted.
+/// Makes this host a member. A repeated call completes an interrupted join.
 ///
 /// # Errors
-/// When the token or the host is wrong, this host is in another cluster, or the cluster refuses; nothing is changed then. When
-/// a service does not start, the error says what to do; this host is a member then.
+/// If the token or the host is wrong, this host is in another cluster, or the cluster refuses, nothing is changed. If a service
+/// does not start, this host is already a member, and the error names the next step.
 pub fn join(host: &Host, options: &Options) -> Result<Report, SetupError> {
     let _lock = host.lock()?;
     let token: Token = options.token.parse()?;
@@ -88,7 +93,7 @@ pub fn join(host: &Host, options: &Options) -> Result<Report, SetupError> {
     {
         return complete(host, pending, notes);
     }
-    // Before anything is written: a host that cannot be reached, or is not the one that is meant, leaves nothing behind.
+    // Connect before writing anything, so that an unreachable or wrong host leaves no files behind.
     let (name, port) = split_port(&options.host)?;
     let addresses = resolve(&name, port)?;
     let client = connect(&token, &name, &addresses)?;
@@ -96,11 +101,12 @@ pub fn join(host: &Host, options: &Options) -> Result<Report, SetupError> {
         Some(pending) => pending,
         None => begin(host)?,
     };
-    // The cluster may have taken this host in already, if an earlier run got that far.
+    // An earlier run may have got far enough for the cluster to admit this host.
     let maybe_member = pending.read(CERTIFICATE)?.is_some();
     let asking = Asking { host, options, token: &token, name: &name, addresses: &addresses };
     if let Err(error) = asking.ask(client, &mut pending, &mut notes) {
-        // A clear no means that nothing has happened; after anything else the next run asks again with the same key.
+        // After a definite refusal, nothing has changed in the cluster. After any other error, the next run retries with the same
+        // key.
         if !maybe_member && matches!(error.kind(), Kind::Input | Kind::State | Kind::Conflict) {
             pending.forget()?;
         }
@@ -109,7 +115,7 @@ pub fn join(host: &Host, options: &Options) -> Result<Report, SetupError> {
     complete(host, pending, notes)
 }
 
-/// A member already: its services run afterwards, and it has the certificates of today.
+/// Handles a host that is already a member: fetches renewed certificates if needed, and starts the services.
 fn again(
     host: &Host,
     options: &Options,
@@ -143,7 +149,7 @@ fn again(
     Ok(Report { cluster, was_there: true, hosts: names(conf), notes })
 }
 
-/// Whether the host that is asked says that this one was removed.
+/// Whether the contacted host reports that this one was removed.
 fn is_removed(host: &Host, options: &Options, token: &Token) -> Result<bool, SetupError> {
     let (name, port) = split_port(&options.host)?;
     let credentials = host.credentials()?;
@@ -160,7 +166,7 @@ fn is_removed(host: &Host, options: &Options, token: &Token) -> Result<bool, Set
     Ok(false)
 }
 
-/// This host runs: it gets its vote, where it had to wait for that, and all others count it.
+/// Waits until this host is a running member, enables its vote if it has none, and waits until all others count it.
 fn settle(host: &Host) -> Result<(), SetupError> {
     running::until_member(host)?;
     let mut conf = host.corosync_conf()?;
@@ -172,7 +178,8 @@ fn settle(host: &Host) -> Result<(), SetupError> {
     running::until(host, &host.credentials()?, &others, &conf, Depth::Daemons)
 }
 
-/// This host has a vote from now on. Others may join at the same time: their changes are waited for.
+/// Enables this host's vote in corosync.conf, and returns the new text. Other hosts may be joining too, so it retries while their
+/// changes are in progress.
 fn take_vote(host: &Host) -> Result<String, SetupError> {
     let end = Instant::now() + VOTE_TIMEOUT;
     loop {
@@ -190,8 +197,8 @@ fn take_vote(host: &Host) -> Result<String, SetupError> {
     }
 }
 
-/// Asks for new certificates where the cluster has renewed them without this host. False where the token is of a cluster that
-/// does not know this host.
+/// Requests new certificates after the cluster has renewed them without this host. Returns false if the token's cluster does not
+/// know this host.
 fn come_back(host: &Host, options: &Options, token: &Token, conf: &CorosyncConf) -> Result<bool, SetupError> {
     let (name, port) = split_port(&options.host)?;
     let mut client = connect(token, &name, &resolve(&name, port)?)?;
@@ -210,7 +217,7 @@ fn come_back(host: &Host, options: &Options, token: &Token, conf: &CorosyncConf)
         Ok(JoinReply::Renewed { .. }) => Ok(false),
         Ok(_) => Err(client.unexpected()),
         Err(SetupError::Refused { kind: Kind::Conflict, .. }) => Ok(false),
-        // An earlier version of hafen never renewed its certificates.
+        // A release that does not understand this request has never renewed its certificates.
         Err(SetupError::Refused { what, .. }) if what.contains("is not understood") => Ok(false),
         Err(error) => Err(error),
     }
@@ -232,7 +239,7 @@ fn names(conf: &CorosyncConf) -> Vec<String> {
     conf.nodes().into_iter().map(|node| node.name).collect()
 }
 
-/// The key of this host is made first and kept: by it the cluster knows that the same host asks again.
+/// Generates and stores this host's key first. The cluster recognises a repeated request of the same host by it.
 fn begin(host: &Host) -> Result<Pending, SetupError> {
     let key = HostKey::generate()?;
     let request = key.request(&host.name)?;
@@ -241,7 +248,7 @@ fn begin(host: &Host) -> Result<Pending, SetupError> {
     Pending::begin(&host.paths, Operation::Join, &files)
 }
 
-/// What is known while one asks to be a member.
+/// Context of a join request.
 struct Asking<'a> {
     host: &'a Host,
     options: &'a Options,
@@ -251,7 +258,7 @@ struct Asking<'a> {
 }
 
 impl Asking<'_> {
-    /// Asks to be a member. Afterwards everything is collected.
+    /// Requests membership. On success, `pending` holds all files, including corosync.conf.
     fn ask(
         &self,
         mut client: PeerClient,
@@ -262,7 +269,7 @@ impl Asking<'_> {
             if let Some(text) = already_admitted(self.token, pending, self.name, self.addresses)? {
                 return pending.add(change::PATH, text.as_bytes(), 0o644);
             }
-            // That may have taken longer than the port waits for a first request.
+            // Reconnect: that check may have exceeded the peer port's timeout for a first request.
             client = connect(self.token, self.name, self.addresses)?;
         }
         let request = pending.read(REQUEST)?.unwrap_or_default();
@@ -316,8 +323,8 @@ pub(crate) fn connect(token: &Token, name: &str, addresses: &[SocketAddr]) -> Re
     Err(first.unwrap_or_else(|| SetupError::input(format!("{name} has no address"), "")))
 }
 
-/// Where an earlier run was killed after the cluster had taken this host in: the configuration, by the certificate that it was
-/// given.
+/// Returns the cluster's corosync.conf if an earlier run was killed after this host was admitted. Authenticates with the
+/// certificate from that run.
 fn already_admitted(
     token: &Token,
     pending: &Pending,
@@ -342,7 +349,7 @@ fn already_admitted(
     Ok(None)
 }
 
-/// Keeps what the cluster gave.
+/// Stores the files from the cluster's welcome as pending files.
 fn collect(
     host: &Host,
     welcome: &Welcome,
@@ -377,12 +384,12 @@ fn collect(
             _ => pending.add(path, &bytes, content.mode & 0o777)?,
         }
     }
-    // Last: with it, the next run knows that all of the above is there.
+    // Store the certificate last: it shows the next run that all files above are there.
     pending.add(CERTIFICATE, welcome.certificate.as_bytes(), 0o644)
 }
 
-/// Puts the files in place and starts the services. This host is in the configuration of all others already, so nothing is
-/// taken back when a service does not start: the next run tries again.
+/// Installs the pending files and starts the services. All other hosts already list this one, so nothing is rolled back if a
+/// service does not start. The next run tries again.
 fn complete(host: &Host, pending: Pending, mut notes: Vec<String>) -> Result<Report, SetupError> {
     if !host.services.runs(Service::Hafen)?
         && let Some(folder) = put_store_aside(&host.paths, "state-of-an-earlier-cluster")?
@@ -392,13 +399,13 @@ fn complete(host: &Host, pending: Pending, mut notes: Vec<String>) -> Result<Rep
     pending.install()?;
     disk::remove(&host.paths.at(REQUEST))?;
     disk::remove(&host.paths.initial_cib())?;
-    // The others may have changed their list of hosts since they took this one in.
+    // The others may have changed their host list since they admitted this one.
     if comeback::look_locked(host)? == Place::Removed {
         return Err(SetupError::state(comeback::REMOVED, ""));
     }
     offer::mark_peers_unaware(host)?;
     let conf = host.corosync_conf()?;
-    // Before the daemon: guests may migrate here as soon as it runs.
+    // Set up migration before the daemon starts: VMs may migrate here as soon as it runs.
     notes.extend(migration::set_up_new_host(host));
     start_services(host, &conf).and_then(|()| settle(host)).map_err(|error| match error {
         SetupError::Refused { kind, what, mend } => SetupError::Refused {
@@ -412,7 +419,7 @@ fn complete(host: &Host, pending: Pending, mut notes: Vec<String>) -> Result<Rep
     for state in agreed::list(host)? {
         digests.extend(state.digest.map(|digest| (state.path, digest)));
     }
-    // What differs from the cluster's files was named above, and is not agreed.
+    // Files that differ from the cluster's have a note, and are not recorded as agreed.
     digests.retain(|path, _| !notes.iter().any(|note| note.starts_with(&format!("{path} differs"))));
     agreed::agree_here(host, &digests)?;
     pending.finish()?;

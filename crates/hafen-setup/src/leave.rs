@@ -1,4 +1,9 @@
-//! `hafen leave` and `hafen remove`: one host less.
+//! `hafen leave` and `hafen remove`: take a host out of the cluster.
+//!
+//! The cluster neither waits for nor fences a host that it has forgotten, so a VM that still runs there could be started twice. A
+//! leaving host therefore stops its daemon, which moves its resources away, before it asks to be removed. `hafen remove` refuses
+//! a host that is in the ring, or that the local daemon reports as unclean. Leaving is also refused if the remaining hosts would
+//! lose quorum, because they would stop everything.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -21,19 +26,20 @@ use crate::running::{self, Depth};
 use crate::services::Service;
 use crate::{Kind, SetupError, change, clock, comeback, disk, interrupted, roster, switch_over};
 
-/// How long the host that is asked may take: it asks all others.
+/// Timeout of a request to the host that performs the removal, which contacts all others.
 const TIMEOUT: Duration = Duration::from_secs(120);
-/// How long a change of the cluster's configuration may take.
+/// Timeout for a removal to take effect in the CIB or on the other hosts.
 const FORGET_TIMEOUT: Duration = Duration::from_secs(20);
-/// How long a host may take to say whether it knows this one.
+/// Timeout of a query to another host or to the local daemon.
 const ASK_TIMEOUT: Duration = Duration::from_secs(10);
-/// Between two looks.
+/// Polling interval.
 const LOOK_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Takes hosts that are off out of the cluster. Called again, it completes what was interrupted.
+/// Removes hosts that are off from the cluster. A repeated call completes an interrupted one.
 ///
 /// # Errors
-/// When one is this host, unknown, still running or not proven off, there is no quorum, or another host does not take the change.
+/// If a named host is this one, unknown or still in the ring, or another host refuses the change. Also if the local daemon
+/// reports a named host as unclean, or has no quorum.
 pub fn remove(host: &Host, names: &[&str]) -> Result<(), SetupError> {
     let _lock = host.lock()?;
     let conf = host.corosync_conf()?;
@@ -57,7 +63,7 @@ pub fn remove(host: &Host, names: &[&str]) -> Result<(), SetupError> {
     take_out(host, names)
 }
 
-/// Whether a host may be taken out.
+/// Checks that a host may be removed.
 fn may_go(
     host: &Host,
     name: &str,
@@ -77,7 +83,7 @@ fn may_go(
             ));
         }
         Some(_) => {}
-        // An earlier run was interrupted.
+        // An interrupted run has already removed it from corosync.conf.
         None if report.is_some()
             || roster::now(&host.paths).is_some_and(|known| known.names.contains(name)) => {}
         None => {
@@ -88,7 +94,7 @@ fn may_go(
             ));
         }
     }
-    // A host that may still run something must not be forgotten: nothing would wait for its end any more.
+    // A host that may still run something must not be forgotten: the cluster would stop waiting for it to be off.
     if report.is_some_and(|report| report.state == "unclean") {
         return Err(SetupError::state(
             format!("nobody has proven that {name} is off"),
@@ -100,7 +106,7 @@ fn may_go(
     Ok(())
 }
 
-/// Takes hosts out of corosync.conf, and waits until no Corosync and no daemon counts them any more.
+/// Removes hosts from corosync.conf, and waits until no Corosync and no daemon counts them.
 fn take_out(host: &Host, names: &[&str]) -> Result<(), SetupError> {
     let gone: BTreeSet<String> = names.iter().map(|name| (*name).to_owned()).collect();
     let text = change::change(host, &gone, |conf| {
@@ -115,10 +121,10 @@ fn take_out(host: &Host, names: &[&str]) -> Result<(), SetupError> {
     running::until(host, &host.credentials()?, &staying(host, &conf, &off), &conf, Depth::Daemons)
 }
 
-/// Removes the entry of a host that is out of corosync.conf from the cluster's configuration too.
+/// Deletes a host's node entry from the CIB, after its removal from corosync.conf.
 ///
 /// # Errors
-/// When the daemon does not answer, or cannot change the configuration now.
+/// If the daemon does not reply, or cannot change the configuration at the moment.
 pub fn forget(host: &Host, name: &str) -> Result<(), SetupError> {
     let later = |error: &dyn std::fmt::Display| {
         SetupError::unreachable(
@@ -146,17 +152,17 @@ pub fn forget(host: &Host, name: &str) -> Result<(), SetupError> {
     Ok(())
 }
 
-/// The request of a host that leaves.
+/// Handles a leaving host's request to be removed. `from` is the sender's node ID.
 ///
 /// # Errors
-/// When it is not that host that asks, or the change cannot be made.
+/// If the sender is not that host, or the change fails.
 pub(crate) fn remove_leaver(host: &Host, from: u32, name: &str) -> Result<(), SetupError> {
     let _lock = host.lock()?;
     let conf = host.corosync_conf()?;
     match conf.node(name) {
         Some(node) if node.id == from => {
             take_out(host, &[name])?;
-            // The host is out; its entry does no harm.
+            // Ignore errors: the host is removed, and a leftover node entry is harmless.
             let _ = forget(host, name);
             Ok(())
         }
@@ -165,33 +171,33 @@ pub(crate) fn remove_leaver(host: &Host, from: u32, name: &str) -> Result<(), Se
     }
 }
 
-/// What came of leaving.
+/// Result of `hafen leave`.
 #[derive(Debug)]
 pub struct Left {
-    /// The cluster that was left; none when there was none.
+    /// Name of the cluster that was left, if any.
     pub cluster: Option<String>,
-    /// Where this host's files of that cluster are kept.
+    /// Directory with the backup of this host's cluster files.
     pub kept: Option<PathBuf>,
-    /// The hosts that go on.
+    /// The remaining hosts.
     pub others: Vec<String>,
-    /// Whether they have renewed their certificates without this host, so that it could not tell them.
+    /// Whether the others have renewed their certificates without this host, so that it could not notify them.
     pub is_unknown: bool,
 }
 
-/// Leaves the cluster: the daemon ends (it moves its resources away first), Corosync stops, another host takes this one out of
-/// the configuration, and the files of the cluster are put aside. `last` allows the last host to leave, which ends the cluster.
-/// Where the others have removed this host already, nobody is asked.
+/// Leaves the cluster. The daemon moves its resources away and exits, Corosync stops, another host removes this one from the
+/// configuration, and the cluster's files are moved to a backup. No request is sent if this host was already removed. `last`
+/// allows the last host to leave, which ends the cluster.
 ///
 /// # Errors
-/// When another host must know and does not answer, or a service does not stop.
+/// If a host that must take part does not reply, or a service does not stop.
 pub fn leave(host: &Host, last: bool) -> Result<Left, SetupError> {
     go(host, last, false)
 }
 
-/// The same on a host that was removed, as its user knows: nobody is asked.
+/// Like [`leave`], for a host that the user knows to be removed. No other host is contacted.
 ///
 /// # Errors
-/// When a service does not stop, or a file cannot be put aside.
+/// If a service does not stop, or a file cannot be moved.
 pub fn leave_removed(host: &Host) -> Result<Left, SetupError> {
     go(host, false, true)
 }
@@ -202,7 +208,7 @@ fn go(host: &Host, last: bool, is_removed: bool) -> Result<Left, SetupError> {
     if let Some(pending) = Pending::load(&host.paths)?
         && host.corosync_text()?.is_none_or(|text| !text.contains("hafen"))
     {
-        // A join or init that never got as far as to a configuration.
+        // A join or init that was interrupted before it installed corosync.conf.
         pending.forget()?;
         return Ok(Left { cluster: None, kept: None, others: Vec::new(), is_unknown: false });
     }
@@ -231,14 +237,14 @@ fn go(host: &Host, last: bool, is_removed: bool) -> Result<Left, SetupError> {
         enough_stay(host, &conf, &off)?;
         reachable(host, &conf, &off)?;
     }
-    // One that was removed cannot change what the cluster manages.
+    // Skip this check on a removed host: it cannot change what the cluster manages.
     if is_member || others.is_empty() {
         nothing_goes_on(host)?;
     }
     interrupted::begin_leaving(&host.paths)?;
     if !is_member && !others.is_empty() && !runs_something(host) {
-        // Among others that were removed its daemon begins nothing, not even its own end. Once it has noticed that
-        // Corosync is gone, it ends at once.
+        // In a ring of removed hosts, the daemon starts no action, not even its own shutdown. So stop Corosync first: once the
+        // daemon has noticed that, it exits immediately when stopped.
         host.services.stop(Service::Corosync)?;
         let deadline = Instant::now() + ASK_TIMEOUT;
         while running::status(host).is_some_and(|status| status.bus_lost.is_none())
@@ -256,12 +262,12 @@ fn go(host: &Host, last: bool, is_removed: bool) -> Result<Left, SetupError> {
     Ok(Left { cluster, kept: put_aside(host)?, others, is_unknown })
 }
 
-/// Whether resources of the cluster run, as far as this host's daemon knows.
+/// Whether the local daemon reports any resource as running, on any host. False if it does not reply.
 pub(crate) fn runs_something(host: &Host) -> bool {
     running::status(host).is_some_and(|status| status.resources.iter().any(|one| !one.hosts.is_empty()))
 }
 
-/// No resource would keep running here unwatched once this host has left: the cluster does not stop what it does not manage.
+/// Refuses to leave while unmanaged resources run here. The cluster would not stop them, and they would keep running unmonitored.
 fn nothing_goes_on(host: &Host) -> Result<(), SetupError> {
     let live =
         Client::connect(&host.paths.daemon_socket(), ASK_TIMEOUT).and_then(|mut client| client.cib(true));
@@ -285,18 +291,18 @@ fn nothing_goes_on(host: &Host) -> Result<(), SetupError> {
     ))
 }
 
-/// How the other hosts know this one.
+/// This host's status on the other hosts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Known {
-    /// As a host of their cluster, for all that can be told.
+    /// A member, as far as can be determined.
     Member,
-    /// They agreed to go on without it.
+    /// The others have agreed to remove it.
     Removed,
-    /// They have certificates of another authority, all that answer.
+    /// All hosts that respond have certificates of another CA.
     Unknown,
 }
 
-/// Asks the others how they know this host.
+/// Asks the other hosts for this host's status.
 fn known(host: &Host, conf: &CorosyncConf) -> Result<Known, SetupError> {
     if comeback::is_out(host, conf) {
         return Ok(Known::Removed);
@@ -311,7 +317,8 @@ fn known(host: &Host, conf: &CorosyncConf) -> Result<Known, SetupError> {
     if answers.values().all(Result::is_err) {
         return Ok(Known::Unknown);
     }
-    // Those that know this host may have been removed together with it; or the strange ones were off when certificates were renewed.
+    // Ambiguous: the hosts that accept this one may have been removed with it, or those that refuse it may have been off during a
+    // renewal.
     Err(SetupError::state(
         format!("{strange} runs with other certificates: it may have gone on without {}", host.name),
         format!(
@@ -322,10 +329,10 @@ fn known(host: &Host, conf: &CorosyncConf) -> Result<Known, SetupError> {
     ))
 }
 
-/// The hosts that stay have quorum, although others are off, or run apart from them.
+/// Checks that the remaining hosts keep quorum, although others are off or outside the ring.
 fn enough_stay(host: &Host, conf: &CorosyncConf, off: &BTreeSet<String>) -> Result<(), SetupError> {
     let others = host.others(conf);
-    // Where this host has no quorum, it may be the one that is apart.
+    // Without quorum, this host may itself be the isolated one, so its ring is not evidence.
     let is_quorate = running::status(host).is_some_and(|status| status.quorate);
     let ring = host.services.ring_members().unwrap_or_default();
     let is_missing = |node: &&NodeEntry| off.contains(&node.name) || is_quorate && !ring.contains(&node.id);
@@ -344,7 +351,7 @@ fn enough_stay(host: &Host, conf: &CorosyncConf, off: &BTreeSet<String>) -> Resu
     ))
 }
 
-/// Before anything is stopped: the others can take this host out.
+/// Checks, before anything is stopped, that the other hosts can remove this one.
 fn reachable(host: &Host, conf: &CorosyncConf, off: &BTreeSet<String>) -> Result<(), SetupError> {
     let credentials = host.credentials()?;
     let mut without = off.clone();
@@ -355,7 +362,7 @@ fn reachable(host: &Host, conf: &CorosyncConf, off: &BTreeSet<String>) -> Result
             && !is_unknown_there(&error)
         {
             if comeback::is_removed(host, &credentials, conf) {
-                // Nobody has to be told: that one may have been removed, too.
+                // This host is already removed, so no request is needed. The unreachable host may have been removed too.
                 return Ok(());
             }
             return Err(SetupError::unreachable(
@@ -370,17 +377,17 @@ fn reachable(host: &Host, conf: &CorosyncConf, off: &BTreeSet<String>) -> Result
     Ok(())
 }
 
-/// Whether a host has certificates of another authority: it was renewed without this host.
+/// Whether the error means that the other host has certificates of another CA, which was renewed without this host.
 fn is_unknown_there(error: &SetupError) -> bool {
     error.kind() == Kind::Input || has_other_certificates(error)
 }
 
-/// The other hosts that are not off.
+/// Returns the other hosts that are not off.
 fn staying(host: &Host, conf: &CorosyncConf, off: &BTreeSet<String>) -> Vec<NodeEntry> {
     host.others(conf).into_iter().filter(|node| !off.contains(&node.name)).collect()
 }
 
-/// False where no host knows this one any more.
+/// Asks the other hosts in turn to remove this one. Returns false if none of them accepts its certificate.
 fn ask_to_be_removed(host: &Host, conf: &CorosyncConf, off: &BTreeSet<String>) -> Result<bool, SetupError> {
     let credentials = host.credentials()?;
     let request = PeerRequest::RemoveHost { host: host.name.clone() };
@@ -388,7 +395,7 @@ fn ask_to_be_removed(host: &Host, conf: &CorosyncConf, off: &BTreeSet<String>) -
     for node in staying(host, conf, off) {
         match host.connect(&credentials, &node).and_then(|mut client| client.ask(&request, TIMEOUT)) {
             Ok(_) => return Ok(true),
-            // An earlier run got that far.
+            // An earlier run has already had this host removed.
             Err(error) if is_not_a_member(&error) => {
                 return forgotten(host, &credentials, &staying(host, conf, off));
             }
@@ -405,7 +412,7 @@ fn ask_to_be_removed(host: &Host, conf: &CorosyncConf, off: &BTreeSet<String>) -
     ))
 }
 
-/// Waits until no other host counts this one any more.
+/// Waits until no other host is still in the process of removing this one.
 fn forgotten(host: &Host, credentials: &Credentials, others: &[NodeEntry]) -> Result<bool, SetupError> {
     let end = Instant::now() + FORGET_TIMEOUT;
     let _waiting = Waiting::new("the other hosts to remove this one");
@@ -423,7 +430,8 @@ fn forgotten(host: &Host, credentials: &Credentials, others: &[NodeEntry]) -> Re
     }
 }
 
-/// Whether an earlier run was interrupted when all had forgotten this host: its certificate is aside, and other files are not.
+/// Whether an earlier run was interrupted after this host's removal, while moving files: the certificate is in the backup, but
+/// other files are not.
 fn was_putting_aside(host: &Host) -> Result<bool, SetupError> {
     if host.pki_dir()?.join(crate::pki::HOST_FILE).exists() {
         return Ok(false);
@@ -433,13 +441,13 @@ fn was_putting_aside(host: &Host) -> Result<bool, SetupError> {
     Ok(kept.filter(is_of_leaving).any(|folder| folder.path().join(crate::pki::HOST_FILE).exists()))
 }
 
-/// Puts the files of the cluster aside, so that this host can begin or join another one.
+/// Moves the cluster's files to a backup, so that this host can create or join another cluster.
 fn put_aside(host: &Host) -> Result<Option<PathBuf>, SetupError> {
     let paths = &host.paths;
     let kept = put_own_files_aside(host, &[paths.corosync_conf(), paths.authkey()])?;
     let state = paths.corosync_state_dir();
     if let Ok(entries) = fs::read_dir(&state) {
-        // Ring ids of a cluster that is left.
+        // Delete the ring IDs of the old cluster.
         for entry in
             entries.flatten().filter(|entry| entry.file_name().to_string_lossy().starts_with("ringid_"))
         {
@@ -449,12 +457,12 @@ fn put_aside(host: &Host) -> Result<Option<PathBuf>, SetupError> {
     Ok(kept)
 }
 
-/// Moves Hafen's files of a cluster away, and `more`. Returns where they are.
+/// Moves Hafen's cluster files, and those in `more`, to a backup. Returns its directory.
 pub(crate) fn put_own_files_aside(host: &Host, more: &[PathBuf]) -> Result<Option<PathBuf>, SetupError> {
     let paths = &host.paths;
     let mut kept = put_store_aside(paths, "left")?;
     let keys = [
-        // The certificate goes first: without it this host no longer takes itself for a member.
+        // Move the certificate first: without it, this host does not consider itself a member.
         host.pki_dir()?.join(crate::pki::HOST_FILE),
         host.pki_dir()?.join(crate::pki::RENEWAL_FILE),
         host.pki_dir()?.join(crate::pki::HOST_KEY_FILE),

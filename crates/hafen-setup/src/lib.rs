@@ -1,8 +1,8 @@
-//! Shell: setting a cluster up and keeping its hosts alike. corosync.conf, certificates, tokens, joining and leaving, agreed
-//! files, timings from measured links, and the port over which hosts talk to each other.
+//! Shell: sets up a cluster and keeps its hosts consistent. Covers corosync.conf, certificates, tokens, joining and leaving,
+//! synchronised files, timings from measured links, and the peer port between hosts.
 //!
-//! Every function can be called again: what is done already is left alone, what was interrupted is completed or named. The
-//! functions block; only [`peer::PeerPort`] and [`peer::StreamConnector`] belong into an event loop.
+//! Every function can be repeated: finished steps are skipped, and interrupted ones are completed or reported. The functions
+//! block. Only [`peer::PeerPort`] and [`peer::StreamConnector`] are meant for an event loop.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 pub mod accounts;

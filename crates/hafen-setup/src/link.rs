@@ -1,4 +1,4 @@
-//! `hafen link add`: one more network that the hosts talk over.
+//! `hafen link add`: adds a network as a further Corosync link.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,22 +10,22 @@ use crate::host::Host;
 use crate::request::{PeerReply, PeerRequest};
 use crate::{SetupError, change, network};
 
-/// How long a host may take to tell its addresses.
+/// Timeout of a query to another host or to the local daemon.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A link that was added.
 #[derive(Debug)]
 pub struct Added {
-    /// Its number.
+    /// The link number.
     pub link: u8,
-    /// The address of each host on it.
+    /// Each host's address on the link.
     pub addresses: BTreeMap<String, String>,
 }
 
-/// The link on which this host has that address already.
+/// Returns the existing link on which this host has the address `own`, if any.
 ///
 /// # Errors
-/// When another host has it, or other addresses were chosen for the hosts than the link has.
+/// If another host has that address, or the link's addresses are incomplete or differ from `chosen`.
 fn there(
     host: &Host,
     conf: &CorosyncConf,
@@ -50,7 +50,8 @@ fn there(
     Ok(Some(Added { link, addresses }))
 }
 
-/// With a second link the DLM needs SCTP. The next host to start it could not talk to those that still use TCP.
+/// Fails while the DLM runs. With a second link it needs SCTP, so the next host to start it could not talk to those that still
+/// use TCP.
 fn refuse_running_dlm(host: &Host) -> Result<(), SetupError> {
     let status = Client::connect(&host.paths.daemon_socket(), TIMEOUT).and_then(|mut client| client.status());
     let is_dlm = |agent: &str| ["ocf:hafen:dlm", "ocf:pacemaker:controld"].contains(&agent);
@@ -70,11 +71,11 @@ fn refuse_running_dlm(host: &Host) -> Result<(), SetupError> {
     }
 }
 
-/// Adds a link to all hosts, while the cluster runs. `chosen` gives the addresses that the network does not tell. One that is there
-/// is completed: whoever added it may have been interrupted.
+/// Adds a link on all hosts while the cluster runs. `chosen` gives the addresses that the network does not determine. If the link
+/// exists, a possibly interrupted change is completed.
 ///
 /// # Errors
-/// When a host has no address in that network or does not answer, or the transport has one link.
+/// If a host has no address in that network or does not reply, or the transport supports only one link.
 pub fn add(host: &Host, text: &str, chosen: &BTreeMap<String, String>) -> Result<Added, SetupError> {
     let _lock = host.lock()?;
     let conf = host.corosync_conf()?;

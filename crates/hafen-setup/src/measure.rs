@@ -1,4 +1,4 @@
-//! Measuring the links between hosts, by echoes over each of them.
+//! Measures the round-trip time of each link between hosts, with echo requests.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -11,15 +11,15 @@ use crate::peer::{Credentials, PeerClient};
 use crate::request::{ECHOES_MAXIMUM, PeerReply, PeerRequest, TARGETS_MAXIMUM, Target};
 use crate::timing::LinkMeasure;
 
-/// Echoes for each link, unless something else is asked for.
+/// Default number of echoes on each link.
 pub const ECHOES_DEFAULT: u32 = 50;
-/// Echoes that are not counted: the first ones wake everything up.
+/// Number of initial echoes that are not counted, since they warm up the path.
 const WARM_UP: u64 = 3;
-/// Between two echoes.
+/// Pause between two echoes.
 const PAUSE: Duration = Duration::from_millis(10);
-/// An echo that takes longer is lost, and ends the measurement of its link.
+/// Timeout of an echo. A lost echo ends the measurement of its link.
 const ECHO_TIMEOUT: Duration = Duration::from_secs(5);
-/// Links that a host measures at a time.
+/// Limit of links that a host measures concurrently.
 const AT_A_TIME: usize = 16;
 
 /// Measures this host's links to others.
@@ -79,10 +79,10 @@ fn echo(
     Ok(())
 }
 
-/// Has all hosts measure their links to all others, at the same time. A host that does not answer is told as a failure.
+/// Has all hosts measure their links to all others, in parallel. A host that does not reply yields a failed measurement.
 ///
 /// # Errors
-/// When an address of the configuration does not resolve.
+/// If an address in the configuration does not resolve.
 pub fn measure_all(
     host: &Host,
     credentials: &Credentials,

@@ -1,4 +1,4 @@
-//! Whether this host is in a cluster, and in whose.
+//! Determines whether this host is in a cluster, and whether Hafen set that cluster up.
 
 use crate::corosync_conf::{CorosyncConf, NodeEntry};
 use crate::host::Host;
@@ -7,30 +7,29 @@ use crate::pki::Authority;
 use crate::surroundings::{can_be_member, pacemaker_runs};
 use crate::{SetupError, disk, pki};
 
-/// What this host is.
+/// The kind of cluster that this host belongs to.
 #[derive(Debug)]
 pub enum Membership {
     /// In no cluster. Corosync's own example configuration may be there.
     None,
     /// In a cluster that Hafen set up.
     Ours {
-        /// Its configuration.
         conf: Box<CorosyncConf>,
-        /// The SHA-256 of its authority's certificate; none when that cannot be read.
+        /// SHA-256 of the CA certificate. `None` if it cannot be read.
         fingerprint: Option<[u8; 32]>,
     },
     /// In a cluster that something else set up.
     Foreign {
-        /// Its name.
+        /// The cluster's name.
         cluster: String,
     },
 }
 
 impl Membership {
-    /// What this host is.
+    /// Determines this host's membership from its files.
     ///
     /// # Errors
-    /// When its configuration cannot be understood.
+    /// If its configuration cannot be parsed.
     pub fn of(host: &Host) -> Result<Self, SetupError> {
         let certificate = host.pki_dir()?.join(pki::HOST_FILE);
         let Some(_) = host.corosync_text()? else { return Ok(Self::None) };
@@ -48,13 +47,13 @@ impl Membership {
     }
 }
 
-/// Whether it is a configuration as Corosync's package brings it: one host, on the loopback interface.
+/// Whether the node list is like the example in Corosync's package: at most one host, on the loopback interface.
 pub(crate) fn is_example(nodes: &[NodeEntry]) -> bool {
     let own = |address: &String| address.starts_with("127.") || address == "::1" || address == "localhost";
     nodes.len() <= 1 && nodes.iter().all(|node| node.addresses.values().all(own))
 }
 
-/// That this host is in another cluster.
+/// Returns the error for a host in a cluster that Hafen did not set up.
 pub(crate) fn in_foreign_cluster(host: &Host, cluster: &str) -> SetupError {
     if pacemaker_runs(&host.paths) {
         return beside_pacemaker();
@@ -74,7 +73,8 @@ fn beside_pacemaker() -> SetupError {
     )
 }
 
-/// Refuses where something runs on this host that has no place beside Hafen, or belongs to a cluster without a corosync.conf.
+/// Checks that this host is free to create or join a cluster. Refuses if Pacemaker runs, the host is a remote node, Corosync runs
+/// with other hosts, or a needed port or disk space is unavailable.
 pub(crate) fn nothing_runs(host: &Host) -> Result<(), SetupError> {
     if pacemaker_runs(&host.paths) {
         return Err(beside_pacemaker());
@@ -97,7 +97,7 @@ pub(crate) fn nothing_runs(host: &Host) -> Result<(), SetupError> {
     can_be_member(host)
 }
 
-/// An interrupted run of this command; one of another command is refused.
+/// Returns the interrupted run of the command `wanted`, if any. Fails if a different command was interrupted.
 pub(crate) fn interrupted(host: &Host, wanted: Operation) -> Result<Option<Pending>, SetupError> {
     match Pending::load(&host.paths)? {
         Some(pending) if pending.operation() == wanted => Ok(Some(pending)),
@@ -110,7 +110,7 @@ pub(crate) fn interrupted(host: &Host, wanted: Operation) -> Result<Option<Pendi
     }
 }
 
-/// Refuses where Corosync and its files belong to Pacemaker.
+/// Fails if Corosync and its files belong to Pacemaker.
 pub(crate) fn not_pacemakers(host: &Host) -> Result<(), SetupError> {
     if Pending::begun(&host.paths) == Some(Operation::SwitchOver) {
         return Err(switch_over_interrupted());

@@ -1,4 +1,4 @@
-//! This host's networks, and which of its addresses is meant.
+//! Lists this host's IP addresses, and selects one by network, address or interface name.
 
 use std::net::IpAddr;
 use std::str::FromStr;
@@ -12,13 +12,12 @@ use crate::SetupError;
 pub struct InterfaceAddress {
     /// `eth0`
     pub interface: String,
-    /// The address.
     pub address: IpAddr,
-    /// How many bits of it name the network.
+    /// The prefix length, in bits.
     pub prefix: u8,
 }
 
-/// A network as the user or another host names it.
+/// A network, as specified by the user or another host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Network {
     /// `10.0.0.0/24`
@@ -64,7 +63,7 @@ impl InterfaceAddress {
         masked(self.address, self.prefix)
     }
 
-    /// `10.0.0.0/24`
+    /// Returns the network in CIDR notation, such as `10.0.0.0/24`.
     pub fn range(&self) -> String {
         format!("{}/{}", self.network(), self.prefix)
     }
@@ -92,10 +91,7 @@ fn masked(address: IpAddr, prefix: u8) -> IpAddr {
     }
 }
 
-/// The addresses of this host, without those that no other host can reach.
-///
-/// # Errors
-/// When the system does not tell.
+/// Returns this host's addresses, except loopback and link-local ones.
 pub fn addresses() -> Result<Vec<InterfaceAddress>, SetupError> {
     let all = if_addrs::get_if_addrs().map_err(SetupError::system("list", "the network interfaces"))?;
     let mut found: Vec<InterfaceAddress> = all
@@ -123,7 +119,7 @@ fn matches(network: &Network, own: &InterfaceAddress) -> bool {
     }
 }
 
-/// Whether what a user names means this address, or a network that it is in.
+/// Whether `text`, parsed as a [`Network`], matches this address.
 pub(crate) fn means(text: &str, own: &InterfaceAddress) -> bool {
     text.parse().is_ok_and(|network| matches(&network, own))
 }
@@ -133,10 +129,11 @@ fn listed(addresses: &[&InterfaceAddress]) -> String {
     lines.collect::<Vec<_>>().join(", ")
 }
 
-/// The one address of this host that is meant.
+/// Returns the address of this host that `text` selects. An exact address takes precedence over a network.
 ///
 /// # Errors
-/// When there is none, or more than one.
+///
+/// No address matches, or several do.
 pub fn choose(text: &str, own: &[InterfaceAddress]) -> Result<InterfaceAddress, SetupError> {
     let network: Network = text.parse()?;
     let exact =
@@ -158,10 +155,11 @@ pub fn choose(text: &str, own: &[InterfaceAddress]) -> Result<InterfaceAddress, 
     }
 }
 
-/// The address to use where the user named no network: the only one, or the only one of IPv4.
+/// Returns the address to use if the user specified no network: the only IPv4 address, or without IPv4 the only address.
 ///
 /// # Errors
-/// When there is none, or several could be meant.
+///
+/// There is no candidate, or there are several.
 pub fn choose_default(own: &[InterfaceAddress]) -> Result<InterfaceAddress, SetupError> {
     let v4: Vec<&InterfaceAddress> = own.iter().filter(|own| own.address.is_ipv4()).collect();
     let candidates = if v4.is_empty() { own.iter().collect() } else { v4 };
@@ -175,10 +173,11 @@ pub fn choose_default(own: &[InterfaceAddress]) -> Result<InterfaceAddress, Setu
     }
 }
 
-/// The address of this host in the network of another host's link.
+/// Returns this host's address in the network of a Corosync link.
 ///
 /// # Errors
-/// When there is none, or more than one.
+///
+/// No address matches, or several do.
 pub fn choose_for_link(
     link: u8,
     network: IpAddr,

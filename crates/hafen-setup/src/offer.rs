@@ -159,7 +159,7 @@ pub(crate) fn unaware_peers(paths: &Paths) -> BTreeSet<String> {
 #[derive(Debug, Default)]
 pub struct Sender {
     offer: Option<Offer>,
-    /// When each host replied to that offer, by node ID.
+    /// The time at which each host replied to that offer, by node ID.
     replied: BTreeMap<u32, Instant>,
 }
 
@@ -241,7 +241,7 @@ fn send_to_all(
     })
 }
 
-/// Why a daemon's host list is known to be out of date. It then neither advises nor accepts `proceed-without`.
+/// The reason why a daemon's host list is known to be out of date. The daemon then neither advises nor accepts `proceed-without`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outdated {
     /// This host was removed.

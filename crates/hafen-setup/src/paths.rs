@@ -1,4 +1,4 @@
-//! Where everything is on a host.
+//! The paths of Hafen's and Corosync's files on a host.
 
 use std::path::{Path, PathBuf};
 
@@ -15,17 +15,15 @@ impl Default for Paths {
 }
 
 impl Paths {
-    /// The files below this folder.
     pub fn new(root: impl Into<PathBuf>) -> Self {
         Self { root: root.into() }
     }
 
-    /// The folder that all the others are below.
     pub fn root(&self) -> &Path {
         &self.root
     }
 
-    /// An absolute path as the host sees it, below the root.
+    /// Maps an absolute path of the host to its location below the root.
     pub fn at(&self, path: impl AsRef<Path>) -> PathBuf {
         let path = path.as_ref();
         self.root.join(path.strip_prefix("/").unwrap_or(path))
@@ -36,7 +34,7 @@ impl Paths {
         self.at("/etc/corosync/corosync.conf")
     }
 
-    /// A configuration that is agreed on and waits for its turn.
+    /// The next corosync.conf, between the prepare and commit steps of a two-phase change.
     pub fn corosync_conf_prepared(&self) -> PathBuf {
         self.at("/etc/corosync/corosync.conf.hafen-prepared")
     }
@@ -46,7 +44,7 @@ impl Paths {
         self.at("/etc/corosync/authkey")
     }
 
-    /// Hafen's configuration.
+    /// Hafen's configuration folder.
     pub fn hafen_dir(&self) -> PathBuf {
         self.at("/etc/hafen")
     }
@@ -56,7 +54,7 @@ impl Paths {
         self.at("/etc/hafen/daemon.json")
     }
 
-    /// What the configuration of the cluster begins with.
+    /// The CIB that a new cluster starts with.
     pub fn initial_cib(&self) -> PathBuf {
         self.at("/etc/hafen/initial-cib.xml")
     }
@@ -66,42 +64,42 @@ impl Paths {
         self.at("/etc/hafen/pki")
     }
 
-    /// The patterns of files that are the same on all hosts, beside those that always are.
+    /// The patterns of files that are synchronised between hosts, in addition to the built-in ones.
     pub fn agreed_patterns(&self) -> PathBuf {
         self.at("/etc/hafen/files.conf")
     }
 
-    /// Names the program that starts services where there is no systemd.
+    /// The file that names the program for starting services on a host without systemd.
     pub fn service_command(&self) -> PathBuf {
         self.at("/etc/hafen/service-command")
     }
 
-    /// A change of this host's files that is complete but perhaps not all in place.
+    /// A committed change of this host's files, which may not be fully installed yet.
     pub fn pending_dir(&self) -> PathBuf {
         self.at("/etc/hafen/pending")
     }
 
-    /// A change of this host's files that is still being collected.
+    /// A change of this host's files that is not committed yet.
     pub fn staging_dir(&self) -> PathBuf {
         self.at("/etc/hafen/staging")
     }
 
-    /// Tokens that this host has made; a boot empties it.
+    /// The join tokens that this host has issued. A reboot deletes them.
     pub fn tokens_dir(&self) -> PathBuf {
         self.at("/run/hafen/tokens")
     }
 
-    /// Locks and what only the next boot empties.
+    /// Locks and other state that lasts until the next reboot.
     pub fn run_dir(&self) -> PathBuf {
         self.at("/run/hafen")
     }
 
-    /// There from when `hafen leave` stops the services until it is through.
+    /// A marker that exists from the moment `hafen leave` stops the services until it finishes.
     pub fn leaving(&self) -> PathBuf {
         self.at("/run/hafen/leaving")
     }
 
-    /// There while Corosync is kept from starting, with the reason.
+    /// A marker that exists while Corosync is kept from starting. It contains the reason.
     pub fn kept_out(&self) -> PathBuf {
         self.at("/run/hafen/kept-out")
     }
@@ -111,17 +109,17 @@ impl Paths {
         self.at("/run/hafen/daemon.sock")
     }
 
-    /// What the daemon must not lose.
+    /// The daemon's persistent state.
     pub fn store_dir(&self) -> PathBuf {
         self.at("/var/lib/hafen")
     }
 
-    /// The digests of agreed files when they were last the same on all hosts.
+    /// The digests that the synchronised files had when they were last identical on all hosts.
     pub fn agreed_record(&self) -> PathBuf {
         self.at("/var/lib/hafen/agreed-files.json")
     }
 
-    /// Where replaced and left-over files are kept.
+    /// The folder for backups of replaced and leftover files.
     pub fn replaced_dir(&self) -> PathBuf {
         self.at("/var/lib/hafen/replaced")
     }

@@ -1,7 +1,7 @@
-//! A change of this host's own files as one step: collected beside, made known by one rename, then put in place.
+//! Atomic changes of this host's own files: they are staged in a separate folder, committed by one rename, and then installed.
 //!
-//! Killed before the rename, nothing has happened; killed after it, the next run goes on from what is collected. What is
-//! replaced is kept until the end, so that a change that does not work can be taken back.
+//! A command killed before the rename has changed nothing. After the rename, the next run resumes from the staged files. Replaced
+//! files are kept until the end, so that a failed change can be rolled back.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -13,7 +13,7 @@ use crate::{Paths, SetupError, clock, disk};
 
 const MANIFEST: &str = "manifest.json";
 
-/// Which command began the change.
+/// The command that began a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Operation {
@@ -45,12 +45,12 @@ struct Manifest {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Entry {
-    /// As the host sees it.
+    /// The absolute path on the host.
     path: String,
     mode: u32,
 }
 
-/// A change that is known: it will be completed, or taken back.
+/// A committed change, which will be completed or rolled back.
 #[derive(Debug)]
 pub(crate) struct Pending {
     paths: Paths,
@@ -58,16 +58,13 @@ pub(crate) struct Pending {
 }
 
 impl Pending {
-    /// Which command began the change that is there, if any. Changes nothing.
+    /// Returns the command that began the pending change, if any. Changes nothing.
     pub(crate) fn begun(paths: &Paths) -> Option<Operation> {
         let bytes = disk::read_optional(&paths.pending_dir().join(MANIFEST)).ok()??;
         serde_json::from_slice(&bytes).ok().map(|manifest: Manifest| manifest.operation)
     }
 
-    /// The change that an earlier run left, if any.
-    ///
-    /// # Errors
-    /// When it cannot be read.
+    /// Loads the change that an earlier run left, if any. Discards an uncommitted one.
     pub(crate) fn load(paths: &Paths) -> Result<Option<Self>, SetupError> {
         disk::remove_folder(&paths.staging_dir())?;
         let path = paths.pending_dir().join(MANIFEST);
@@ -85,10 +82,11 @@ impl Pending {
         Ok(Some(Self { paths: paths.clone(), manifest }))
     }
 
-    /// Makes a change known with its first files (path as the host sees it, bytes, mode).
+    /// Commits a change with its first files, each as (absolute path on the host, content, mode).
     ///
     /// # Errors
-    /// When it cannot be written; nothing is known of it then.
+    ///
+    /// The files cannot be staged. No change is pending then.
     pub(crate) fn begin(
         paths: &Paths,
         operation: Operation,
@@ -109,15 +107,11 @@ impl Pending {
         Ok(Self { paths: paths.clone(), manifest })
     }
 
-    /// Which command began it.
     pub(crate) fn operation(&self) -> Operation {
         self.manifest.operation
     }
 
-    /// Adds or replaces a file.
-    ///
-    /// # Errors
-    /// When it cannot be written.
+    /// Adds or replaces a staged file.
     pub(crate) fn add(&mut self, path: &str, bytes: &[u8], mode: u32) -> Result<(), SetupError> {
         let folder = self.paths.pending_dir();
         disk::write_whole(&stored(&folder, path), bytes, 0o600)?;
@@ -126,10 +120,7 @@ impl Pending {
         write_manifest(&folder, &self.manifest)
     }
 
-    /// A file that was collected.
-    ///
-    /// # Errors
-    /// When it cannot be read.
+    /// Reads a staged file. Returns `None` if it is not part of the change.
     pub(crate) fn read(&self, path: &str) -> Result<Option<Vec<u8>>, SetupError> {
         if !self.manifest.files.iter().any(|entry| entry.path == path) {
             return Ok(None);
@@ -137,15 +128,16 @@ impl Pending {
         disk::read_optional(&self.stored(path))
     }
 
-    /// Where a file is kept until it is put in place.
+    /// Returns the path at which a file is staged.
     pub(crate) fn stored(&self, path: &str) -> PathBuf {
         stored(&self.paths.pending_dir(), path)
     }
 
-    /// Puts all files in place. What was there is kept until [`Self::finish`].
+    /// Installs all files. The previous ones are kept until [`Self::finish`].
     ///
     /// # Errors
-    /// When one cannot be written; call it again, or [`Self::roll_back`].
+    ///
+    /// A file cannot be written. Retry, or call [`Self::roll_back`].
     pub(crate) fn install(&self) -> Result<(), SetupError> {
         let old = self.old();
         for entry in &self.manifest.files {
@@ -170,10 +162,7 @@ impl Pending {
         Ok(())
     }
 
-    /// Puts back what was there before, and forgets the change.
-    ///
-    /// # Errors
-    /// When a file cannot be put back.
+    /// Restores the replaced files, deletes the other installed ones, and discards the change.
     pub(crate) fn roll_back(self) -> Result<(), SetupError> {
         for entry in &self.manifest.files {
             let place = self.paths.at(&entry.path);
@@ -188,10 +177,7 @@ impl Pending {
         self.forget()
     }
 
-    /// The change is done. What it replaced is kept among the replaced files.
-    ///
-    /// # Errors
-    /// When that cannot be written.
+    /// Completes the change, and moves the files that it replaced to the backup folder.
     pub(crate) fn finish(self) -> Result<(), SetupError> {
         let old = self.old();
         if old.is_dir() {
@@ -206,14 +192,11 @@ impl Pending {
         self.forget()
     }
 
-    /// Forgets the change without putting anything in place.
-    ///
-    /// # Errors
-    /// When it cannot be removed.
+    /// Discards the change without installing or restoring anything.
     pub(crate) fn forget(self) -> Result<(), SetupError> {
         let (pending, staging) = (self.paths.pending_dir(), self.paths.staging_dir());
         disk::remove_folder(&staging)?;
-        // Gone by one rename: half of a pending change must never be seen.
+        // Rename first, so that a partly deleted change is never loaded.
         fs::rename(&pending, &staging).map_err(SetupError::system("rename", &pending))?;
         disk::remove_folder(&staging)
     }
@@ -235,10 +218,7 @@ fn mode_of(path: &Path) -> Option<u32> {
     fs::metadata(path).ok().map(|metadata| metadata.permissions().mode() & 0o7777)
 }
 
-/// A new folder for replaced files, named after what replaced them.
-///
-/// # Errors
-/// When it cannot be created.
+/// Creates a backup folder for replaced files, named after the time and the cause `what`.
 pub(crate) fn replaced(paths: &Paths, what: &str) -> Result<PathBuf, SetupError> {
     let word: String =
         what.chars().map(|char| if char.is_ascii_alphanumeric() { char } else { '-' }).collect();
@@ -248,10 +228,8 @@ pub(crate) fn replaced(paths: &Paths, what: &str) -> Result<PathBuf, SetupError>
     Ok(folder)
 }
 
-/// Puts aside what an earlier cluster left in the daemon's store, so that it is never taken for this cluster's.
-///
-/// # Errors
-/// When it cannot be moved.
+/// Moves an earlier cluster's state out of the daemon's store, so that it is never mistaken for this cluster's. Returns the
+/// backup folder, or `None` if there was nothing to move.
 pub(crate) fn put_store_aside(paths: &Paths, what: &str) -> Result<Option<PathBuf>, SetupError> {
     let store = paths.store_dir();
     let entries = match fs::read_dir(&store) {
@@ -295,7 +273,7 @@ mod tests {
         write(&paths, "/etc/a", "old");
         Pending::begin(&paths, Operation::Init, &FILES).unwrap();
         assert_eq!(text(&paths, "/etc/a").as_deref(), Some("old"), "nothing is in place yet");
-        // Another process, later.
+        // Resume, as a later process would.
         let pending = Pending::load(&paths).unwrap().expect("it is known");
         pending.install().unwrap();
         pending.install().unwrap();

@@ -1,8 +1,8 @@
-//! Certificates: an authority of the cluster's own, and one certificate for each host.
+//! Certificates: the cluster's own CA, and one certificate for each host.
 //!
-//! The authority's key is on every host, readable by root alone: any host can admit another one, and the key survives the
-//! loss of any host. Certificates have no end, so that a host whose clock is wrong can still be reached; who may speak is
-//! decided by the list of hosts.
+//! Every host has the CA's key, readable only by root. So any host can admit another, and the key survives the loss of any host.
+//! Certificates do not expire, so that a host with a wrong clock stays reachable. The node list decides which hosts are
+//! authorised.
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -18,46 +18,42 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use crate::renewal::Renewal;
 use crate::{SetupError, disk};
 
-/// The authority's certificate.
+/// The CA's certificate.
 pub const CA_FILE: &str = "ca.pem";
-/// The authority's key.
+/// The CA's key.
 pub const CA_KEY_FILE: &str = "ca-key.pem";
 /// This host's certificate.
 pub const HOST_FILE: &str = "host.pem";
 /// This host's key.
 pub const HOST_KEY_FILE: &str = "host-key.pem";
-/// The certificate of this host's web console: for browsers, and good for nothing else.
+/// The certificate of this host's web console. It is valid only for browsers, not for the peer port.
 const CONSOLE_FILE: &str = "console.pem";
-/// Its key.
+/// The web console's key.
 const CONSOLE_KEY_FILE: &str = "console-key.pem";
-/// What is there while the authority is being renewed.
+/// The state of a CA renewal. It exists only while one is in progress.
 pub const RENEWAL_FILE: &str = "renewal.json";
-/// What the name of a host in a certificate ends with.
+/// Suffix of the DNS name that identifies a host in its certificate.
 const HOST_SUFFIX: &str = ".hafen.internal";
 
-/// The name that a host's certificate proves: `node-ID.hafen.internal`.
+/// Returns the DNS name that identifies a host in its certificate: `node-ID.hafen.internal`.
 pub fn host_dns_name(id: u32) -> String {
     format!("node-{id}{HOST_SUFFIX}")
 }
 
-/// The authority of a cluster.
+/// A cluster's CA, with its key.
 #[derive(Debug)]
 pub struct Authority {
     certificate_pem: String,
     key_pem: String,
 }
 
-/// A host's key and a request for a certificate that goes with it.
+/// A host's private key.
 #[derive(Debug)]
 pub struct HostKey {
     key_pem: String,
 }
 
 impl Authority {
-    /// A new authority.
-    ///
-    /// # Errors
-    /// When no key can be made.
     pub fn generate(cluster: &str) -> Result<Self, SetupError> {
         let key = KeyPair::generate().map_err(broken("make a key for the authority"))?;
         let params = of_authority(&format!("Hafen cluster {cluster}"))?;
@@ -65,10 +61,11 @@ impl Authority {
         Ok(Self { certificate_pem: certificate.pem(), key_pem: key.serialize_pem() })
     }
 
-    /// The authority in a folder.
+    /// Loads the CA from a folder. During a renewal, that is the new CA once it is in use.
     ///
     /// # Errors
-    /// When a file is not there, or they do not belong together.
+    ///
+    /// A file is missing, or the key does not match the certificate.
     pub fn load(folder: &Path) -> Result<Self, SetupError> {
         if let Some(renewal) = Renewal::load(folder)?.filter(|renewal| renewal.in_use) {
             return Self::from_pem(renewal.authority, renewal.authority_key, folder);
@@ -84,7 +81,7 @@ impl Authority {
         Self::from_pem(read(CA_FILE)?, read(CA_KEY_FILE)?, folder)
     }
 
-    /// An authority of its certificate and key; the folder is named where they do not belong together.
+    /// Builds a CA from its certificate and key, and checks that they match. `folder` is only for the error message.
     pub(crate) fn from_pem(
         certificate_pem: String,
         key_pem: String,
@@ -108,12 +105,10 @@ impl Authority {
         Ok(authority)
     }
 
-    /// Its certificate as PEM.
     pub fn certificate_pem(&self) -> &str {
         &self.certificate_pem
     }
 
-    /// Its key as PEM.
     pub fn key_pem(&self) -> &str {
         &self.key_pem
     }
@@ -122,18 +117,13 @@ impl Authority {
         certificate(self.certificate_pem.as_bytes(), CA_FILE)
     }
 
-    /// The SHA-256 of its certificate.
-    ///
-    /// # Errors
-    /// When the certificate cannot be read.
+    /// Returns the SHA-256 of the CA's certificate.
     pub fn fingerprint(&self) -> Result<[u8; 32], SetupError> {
         Ok(fingerprint(&self.der()?))
     }
 
-    /// A second certificate for the same key, for browsers. It is valid only for these names and addresses, so no host can pose as another web site.
-    ///
-    /// # Errors
-    /// When the key or the certificate cannot be read.
+    /// Returns a second CA certificate for the same key, for browsers. It is valid only for these names and addresses, so no host
+    /// can pose as another web site.
     pub fn limited_to(&self, names: &[String]) -> Result<String, SetupError> {
         let key = KeyPair::from_pem(&self.key_pem).map_err(broken("read the authority's key"))?;
         let der = self.der()?;
@@ -147,7 +137,7 @@ impl Authority {
             )),
             Err(_) => GeneralSubtree::DnsName(name.to_owned()),
         };
-        // A kind of name that is not listed would be unlimited.
+        // A name type (DNS or IP) without any entry would be unconstrained.
         let names = names.iter().map(String::as_str).chain(["localhost", "127.0.0.1", "::1"]);
         params.name_constraints = Some(NameConstraints {
             permitted_subtrees: names.map(subtree).collect(),
@@ -158,10 +148,11 @@ impl Authority {
         Ok(params.self_signed(&key).map_err(broken("sign the authority's certificate"))?.pem())
     }
 
-    /// Signs a host's request. What the certificate says is decided here; from the request comes only the key.
+    /// Signs a host's certificate request. Only the public key is taken from the request; all other fields are set here.
     ///
     /// # Errors
-    /// When the request is none, or is not signed by its own key.
+    ///
+    /// The request is invalid, or is not signed by its own key.
     pub fn sign(&self, request_pem: &str, name: &str, id: u32) -> Result<String, SetupError> {
         let key = KeyPair::from_pem(&self.key_pem).map_err(broken("read the authority's key"))?;
         let issuer = Issuer::from_ca_cert_pem(&self.certificate_pem, key)
@@ -181,11 +172,12 @@ impl Authority {
     }
 }
 
-/// The files with the certificate and the key of this host's web console. They are made where there are none, or only those of an earlier
-/// authority. Whoever takes them is no member of the cluster: no host's number stands in the certificate.
+/// Returns the paths of the web console's certificate and key. Creates them if they are missing or older than the CA. The
+/// certificate has no node ID, so a stolen one does not authenticate a member.
 ///
 /// # Errors
-/// When there is no authority, or the files cannot be written.
+///
+/// There is no CA, or the files cannot be written.
 pub fn console_files(folder: &Path, names: &[String]) -> Result<(PathBuf, PathBuf), SetupError> {
     let files = (folder.join(CONSOLE_FILE), folder.join(CONSOLE_KEY_FILE));
     let made = |path: &Path| std::fs::metadata(path).and_then(|found| found.modified()).ok();
@@ -214,7 +206,7 @@ pub fn console_files(folder: &Path, names: &[String]) -> Result<(PathBuf, PathBu
     Ok(files)
 }
 
-/// A name or address that a browser may know a host by.
+/// Converts a host name or IP address to a subject alternative name.
 pub(crate) fn alternative(name: &str) -> Option<rcgen::SanType> {
     match name.parse() {
         Ok(address) => Some(rcgen::SanType::IpAddress(address)),
@@ -223,29 +215,20 @@ pub(crate) fn alternative(name: &str) -> Option<rcgen::SanType> {
 }
 
 impl HostKey {
-    /// A new key.
-    ///
-    /// # Errors
-    /// When none can be made.
     pub fn generate() -> Result<Self, SetupError> {
         let key = KeyPair::generate().map_err(broken("make a key for this host"))?;
         Ok(Self { key_pem: key.serialize_pem() })
     }
 
-    /// A key that was made before.
     pub fn from_pem(key_pem: String) -> Self {
         Self { key_pem }
     }
 
-    /// The key as PEM.
     pub fn key_pem(&self) -> &str {
         &self.key_pem
     }
 
-    /// A request for a certificate.
-    ///
-    /// # Errors
-    /// When the key cannot be used.
+    /// Returns a certificate signing request, as PEM.
     pub fn request(&self, name: &str) -> Result<String, SetupError> {
         let key = KeyPair::from_pem(&self.key_pem).map_err(broken("read this host's key"))?;
         let params = lasting(name)?;
@@ -254,7 +237,7 @@ impl HostKey {
     }
 }
 
-/// Valid as long as there are clocks, right or wrong.
+/// Returns certificate parameters that are valid from 1970 to 9999, so that a wrong clock does not matter.
 pub(crate) fn lasting(common_name: &str) -> Result<CertificateParams, SetupError> {
     let mut params = CertificateParams::new(Vec::new()).map_err(broken("describe a certificate"))?;
     let mut name = DistinguishedName::new();
@@ -295,20 +278,14 @@ pub(crate) fn broken(what: &'static str) -> impl Fn(rcgen::Error) -> SetupError 
     move |error| SetupError::state(format!("cannot {what}: {error}"), "")
 }
 
-/// The first certificate of a PEM file.
-///
-/// # Errors
-/// When there is none.
+/// Parses the first certificate of a PEM file.
 pub fn certificate(pem: &[u8], file: &str) -> Result<CertificateDer<'static>, SetupError> {
     CertificateDer::from_pem_slice(pem).map_err(|error| {
         SetupError::state(format!("{file} holds no certificate ({error})"), "Restore it from another host")
     })
 }
 
-/// The first private key of a PEM file.
-///
-/// # Errors
-/// When there is none.
+/// Parses the first private key of a PEM file.
 pub fn private_key(pem: &[u8], file: &str) -> Result<PrivateKeyDer<'static>, SetupError> {
     PrivateKeyDer::from_pem_slice(pem).map_err(|error| {
         SetupError::state(format!("{file} holds no private key ({error})"), "Join this host again")
@@ -322,7 +299,7 @@ pub fn fingerprint(certificate: &CertificateDer<'_>) -> [u8; 32] {
     bytes
 }
 
-/// The number of the host that a certificate was made for.
+/// Returns the node ID in a host's certificate, or `None` for any other certificate.
 pub fn host_of(certificate: &CertificateDer<'_>) -> Option<u32> {
     let end = webpki::EndEntityCert::try_from(certificate).ok()?;
     end.valid_dns_names().find_map(|name| {

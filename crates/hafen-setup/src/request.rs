@@ -1,6 +1,6 @@
-//! What hosts ask each other, and what they answer.
+//! The requests and replies between hosts.
 //!
-//! A host that does not know a request says so ([`PeerReply::Refused`]); fields that are added later have defaults.
+//! A host replies to an unknown request with [`PeerReply::Refused`]. Fields that are added later have defaults.
 
 use std::collections::BTreeMap;
 
@@ -16,156 +16,138 @@ use crate::peer::Connecting;
 use crate::running::Running;
 use crate::timing::LinkMeasure;
 
-/// Echoes of one measurement, at most.
+/// Limit of echoes in one measurement.
 pub const ECHOES_MAXIMUM: u32 = 1000;
-/// Links of one measurement, at most: 31 other hosts with 8 links.
+/// Limit of links in one measurement, enough for 31 other hosts with 8 links each.
 pub const TARGETS_MAXIMUM: usize = 256;
 
-/// A request of a host of the cluster.
+/// A request from another cluster host.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "request")]
 pub enum PeerRequest {
-    /// Who are you, and what is your clock?
+    /// Asks for the host's name, version and clock.
     Hello,
-    /// Answered at once: for measuring.
+    /// Is answered at once, to measure a link.
     Echo {
-        /// Comes back.
+        /// Returned in the reply.
         number: u64,
     },
-    /// Measure your links to these hosts.
+    /// Makes the host measure its links to other hosts.
     Measure {
-        /// Whom, over which link.
         targets: Vec<Target>,
-        /// How often.
+        /// The number of echoes per link.
         echoes: u32,
     },
-    /// What a check of the whole cluster wants to know of each host.
+    /// Asks for the facts that a cluster-wide check needs from each host.
     Facts,
-    /// What runs on you, beside what your files say? Earlier versions of hafen do not know this.
+    /// Asks which configuration Corosync and the daemon are running with. Earlier versions of hafen do not support this.
     Running,
-    /// The agreed files.
+    /// Lists the synchronised files.
     Files,
-    /// The bytes of an agreed file.
+    /// Fetches a synchronised file.
     FetchFile {
         /// Its absolute path.
         path: String,
     },
-    /// Replace an agreed file, if it still is what the asker takes it for.
+    /// Replaces a synchronised file, if it still has the expected digest.
     PutFile {
         /// Its absolute path.
         path: String,
-        /// The new content; none removes it.
+        /// The new content. `None` deletes the file.
         content: Option<FileContent>,
-        /// The SHA-256 of what is there now; none when there is nothing.
+        /// The SHA-256 of the current file. `None` if the file must not exist.
         expected: Option<String>,
     },
-    /// These files are the same on all hosts now.
+    /// Records that these files are identical on all hosts.
     Agree {
         /// SHA-256 by path.
         digests: BTreeMap<String, String>,
     },
-    /// The text of corosync.conf.
+    /// Asks for the text of corosync.conf.
     Configuration,
     /// The sender's agreed corosync.conf. The only request that a host outside the node list may send. Earlier versions
     /// of hafen refuse it.
     Offer(crate::offer::Offer),
-    /// Get ready to replace corosync.conf.
+    /// Prepares a change of corosync.conf, as the first phase of a two-phase commit.
     Prepare {
-        /// The SHA-256 of what it replaces.
+        /// The SHA-256 of the file to replace.
         base: String,
         /// The new text.
         text: String,
     },
-    /// Replace corosync.conf by what is prepared.
+    /// Replaces corosync.conf with the prepared file.
     Commit {
-        /// The SHA-256 of what was prepared.
+        /// The SHA-256 of the prepared file.
         digest: String,
     },
-    /// Forget what is prepared.
+    /// Discards the prepared file.
     Abandon {
         /// Its SHA-256.
         digest: String,
     },
-    /// Take a host out of the cluster's configuration.
-    RemoveHost {
-        /// Its name.
-        host: String,
-    },
-    /// How far are you with renewing the certificates?
+    /// Removes a host from the cluster's configuration.
+    RemoveHost { host: String },
+    /// Asks for the host's progress in renewing the certificates.
     Renewal,
-    /// Do a step of renewing the certificates.
-    Renew {
-        /// Which one.
-        step: RenewalStep,
-    },
-    /// Do a step of renewing Corosync's key.
-    CorosyncKey {
-        /// Which one.
-        step: crate::renewal::corosync::KeyStep,
-    },
-    /// What was Pacemaker's configuration when the switch-over began?
+    /// Runs a step of renewing the certificates.
+    Renew { step: RenewalStep },
+    /// Runs a step of renewing Corosync's key.
+    CorosyncKey { step: crate::renewal::corosync::KeyStep },
+    /// Asks for Pacemaker's CIB, as saved at the start of the switch-over.
     PacemakerCib,
-    /// About libvirt and Xen. Earlier versions of hafen do not know this.
-    Vm {
-        /// What is asked.
-        question: Question,
-    },
-    /// Deliver this alert. Earlier versions of hafen do not know this.
+    /// A request about libvirt or Xen. Earlier versions of hafen do not support this.
+    Vm { question: Question },
+    /// Delivers an alert. Earlier versions of hafen do not support this.
     Alert {
         /// The name of its target.
         target: String,
-        /// The message.
         message: Box<hafen_operations::alerts::Message>,
     },
-    /// Do you manage remote nodes? Earlier versions of hafen do not know this.
+    /// Checks that the host manages remote nodes. Earlier versions of hafen do not support this.
     ServesRemoteNodes,
-    /// About networks and storage. Earlier versions of hafen do not know this.
-    Site {
-        /// What is asked.
-        question: crate::site::Question,
-    },
+    /// A request about networks or storage. Earlier versions of hafen do not support this.
+    Site { question: crate::site::Question },
 }
 
-/// A step of renewing the cluster's authority and all certificates. Authorities are named by the SHA-256 of their certificate.
+/// A step of renewing the cluster's CA and all certificates.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "step")]
 pub enum RenewalStep {
-    /// Trust this authority, too.
+    /// Trust this CA in addition to the current one.
     Trust {
         /// Its certificate, as PEM.
         authority: String,
         /// Its key.
         authority_key: String,
     },
-    /// Show a certificate of the new authority.
+    /// Present a certificate signed by the new CA.
     Use {
-        /// Which one.
+        /// The SHA-256 of the new CA's certificate.
         authority: String,
     },
-    /// Trust the new authority only.
+    /// Trust only the new CA.
     Finish {
-        /// Which one.
+        /// The SHA-256 of the new CA's certificate.
         authority: String,
     },
 }
 
-/// How far a host is with renewing the certificates.
+/// A host's progress in renewing the certificates.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RenewalState {
-    /// The SHA-256 of the certificate of the authority that signed the one it shows.
+    /// The SHA-256 of the CA certificate that the host currently uses.
     pub authority: String,
-    /// A renewal that is not complete here.
     pub under_way: Option<RenewalUnderWay>,
 }
 
 /// A renewal that is not complete on a host.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RenewalUnderWay {
-    /// The certificate of the new authority, as PEM.
+    /// The new CA's certificate, as PEM.
     pub authority: String,
     /// Its key.
     pub authority_key: String,
-    /// Whether the host shows a certificate of it.
+    /// Whether the host presents a certificate signed by the new CA.
     pub in_use: bool,
 }
 
@@ -185,21 +167,20 @@ impl std::fmt::Debug for RenewalUnderWay {
     }
 }
 
-/// A link to be measured.
+/// Another host's end of one Corosync link.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Target {
-    /// The host's number.
+    /// The host's node ID.
     pub id: u32,
-    /// Its name.
+    /// The host's name.
     pub name: String,
     /// The link's number.
     pub link: u8,
-    /// Its address and port on that link.
+    /// The host's address and port on that link.
     pub address: std::net::SocketAddr,
 }
 
 impl Target {
-    /// As a connection is made to it.
     pub fn connecting(&self) -> Connecting {
         Connecting { id: self.id, name: self.name.clone(), address: self.address }
     }
@@ -215,44 +196,41 @@ pub struct FileContent {
 }
 
 impl FileContent {
-    /// Of these bytes.
     pub fn new(bytes: &[u8], mode: u32) -> Self {
         Self { base64: STANDARD.encode(bytes), mode }
     }
 
-    /// The bytes; none when they were damaged on the way.
+    /// Decodes the content. Returns `None` if the base64 is invalid.
     pub fn bytes(&self) -> Option<Vec<u8>> {
         STANDARD.decode(&self.base64).ok()
     }
 }
 
-/// An agreed file of a host.
+/// The state of a synchronised file on one host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FileState {
     /// Its absolute path.
     pub path: String,
-    /// Its SHA-256; none when it is not there.
+    /// Its SHA-256. `None` if the file does not exist.
     pub digest: Option<String>,
-    /// What it was when it was last the same on all hosts.
+    /// Its SHA-256 when it was last identical on all hosts.
     pub agreed: Option<String>,
 }
 
-/// An answer to a host of the cluster.
+/// The reply to a [`PeerRequest`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "reply")]
 pub enum PeerReply {
-    /// No, and why.
+    /// The request was refused or failed.
     Refused {
-        /// What kind of failure.
         kind: Kind,
-        /// What was wrong.
+        /// The cause.
         what: String,
-        /// What to do.
+        /// A hint on how to fix it.
         mend: String,
     },
-    /// Done.
     Done,
-    /// To `Hello`.
+    /// Reply to `Hello`.
     Hello {
         /// The host's name.
         name: String,
@@ -261,129 +239,125 @@ pub enum PeerReply {
         /// Its clock, in milliseconds since the Unix epoch.
         wall_ms: u64,
     },
-    /// To `Echo`.
+    /// Reply to `Echo`.
     Echo {
         /// The number of the request.
         number: u64,
     },
-    /// To `Measure`.
+    /// Reply to `Measure`.
     Measures {
         /// One for each link.
         measures: Vec<LinkMeasure>,
     },
-    /// To `Facts`.
+    /// Reply to `Facts`.
     Facts(Box<Facts>),
-    /// To `Running`.
+    /// Reply to `Running`.
     Running(Running),
-    /// To `Files`.
+    /// Reply to `Files`.
     Files {
-        /// All agreed files that this host knows of.
+        /// All synchronised files that the host knows of.
         files: Vec<FileState>,
     },
-    /// To `FetchFile`.
+    /// Reply to `FetchFile`.
     File {
-        /// None when it is not there.
+        /// `None` if the file does not exist.
         content: Option<FileContent>,
     },
-    /// To `Configuration`.
+    /// Reply to `Configuration`.
     Configuration {
         /// The text of corosync.conf.
         text: String,
-        /// The SHA-256 of what is prepared to replace it.
+        /// The SHA-256 of the prepared replacement, if any.
         prepared: Option<String>,
-        /// The version of the Corosync that runs there, empty where it is not known. Earlier versions of hafen do not say.
+        /// The host's Corosync version, empty if unknown. `None` from earlier versions of hafen.
         #[serde(default)]
         corosync: Option<String>,
     },
-    /// To `Renewal`.
+    /// Reply to `Renewal`.
     Renewal(RenewalState),
-    /// To `Vm`, when libvirt was set up or refreshed.
+    /// Reply to a `Vm` request that set up or refreshed libvirt.
     VmSetUp(Outcome),
-    /// To `Vm`, when facts were asked for.
+    /// Reply to a `Vm` request for facts.
     VmFacts(Box<VmFacts>),
-    /// To `Site`.
+    /// Reply to `Site`.
     Site {
-        /// What the host says.
         answer: crate::site::Answer,
     },
-    /// To `PacemakerCib`.
+    /// Reply to `PacemakerCib`.
     PacemakerCib {
-        /// The CIB.
         xml: String,
     },
 }
 
-/// A request of somebody who has a token.
+/// A request that is authenticated by a join token.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "request")]
 pub enum JoinRequest {
-    /// May I join? Changes nothing but that the token is this host's now.
+    /// The first step of a join. Its only effect is to bind the token to the sender.
     Join(Box<Joiner>),
-    /// I have all that I need: make me a member.
+    /// The second step: the sender has stored its files, and asks to be added to the node list.
     Confirm(Box<Joiner>),
-    /// I am a member, and was off while the certificates were renewed. In place of a request for a certificate comes the old
-    /// one.
+    /// Asks for the new CA, for a member that was off during a renewal. `certificate_request` holds its old certificate.
     Return(Box<Joiner>),
-    /// May I be a remote node? In place of a request for a certificate comes my own, and my address is that of link 0.
+    /// The first step of a remote node's join. `certificate_request` holds its self-signed certificate, and link 0 holds its
+    /// address.
     Remote(Box<Joiner>),
-    /// My service runs: make me one.
+    /// The second step: the remote node's service is running, and it asks to be added to the configuration.
     ConfirmRemote(Box<Joiner>),
 }
 
-/// A host that wants to join.
+/// A joining host or remote node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Joiner {
     /// The secret of the token, in hexadecimal digits.
     pub secret: String,
     /// Its name (`uname -n`).
     pub name: String,
-    /// Its request for a certificate, as PEM.
+    /// Its certificate signing request, as PEM.
     pub certificate_request: String,
-    /// Its addresses.
     pub addresses: Vec<InterfaceAddress>,
-    /// The address that it wants to use on a link, where its user said so.
+    /// The addresses that the user specified, by link number.
     #[serde(deserialize_with = "by_link")]
     pub chosen: BTreeMap<u8, String>,
     /// Its version of Hafen.
     pub version: String,
-    /// Whether it manages remote nodes and bundles. Earlier versions of hafen do not say that.
+    /// Whether it manages remote nodes and bundles. Earlier versions of hafen omit this.
     #[serde(default)]
     pub manages_guest_nodes: bool,
 }
 
-/// Keys of JSON are texts, and a message that names its kind within itself is read by way of them.
+/// Parses link numbers from string keys. JSON keys are strings, and serde does not convert them inside an internally tagged enum.
 fn by_link<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<u8, String>, D::Error> {
     let texts = BTreeMap::<String, String>::deserialize(deserializer)?;
     let numbered = texts.into_iter().map(|(link, address)| Ok((link.parse()?, address)));
     numbered.collect::<Result<_, std::num::ParseIntError>>().map_err(serde::de::Error::custom)
 }
 
-/// An answer to somebody who has a token.
+/// The reply to a [`JoinRequest`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "reply")]
 pub enum JoinReply {
-    /// No, and why.
+    /// The request was refused or failed.
     Refused {
-        /// What kind of failure.
         kind: Kind,
-        /// What was wrong.
+        /// The cause.
         what: String,
-        /// What to do.
+        /// A hint on how to fix it.
         mend: String,
     },
-    /// To `Join`.
+    /// Reply to `Join`.
     Welcome(Box<Welcome>),
-    /// To `Confirm`: the host is in the configuration of the cluster.
+    /// Reply to `Confirm`: the host was added to the cluster's configuration.
     Admitted {
-        /// The text of corosync.conf, which all hosts have now.
+        /// The text of the corosync.conf that all hosts have.
         corosync_conf: String,
     },
-    /// To `Remote`.
+    /// Reply to `Remote`.
     Trusted {
-        /// The authority's certificate.
+        /// The CA's certificate.
         ca: String,
     },
-    /// To `ConfirmRemote`.
+    /// Reply to `ConfirmRemote`.
     RemoteAdmitted {
         /// The cluster's name.
         cluster: String,
@@ -392,41 +366,40 @@ pub enum JoinReply {
         /// Whether it is a guest node.
         is_guest: bool,
     },
-    /// To `Return`.
+    /// Reply to `Return`.
     Renewed {
-        /// The number of the host that asked.
+        /// The requesting host's node ID.
         id: u32,
-        /// The authority's certificate.
+        /// The CA's certificate.
         ca: String,
-        /// The authority's key.
+        /// The CA's key.
         ca_key: String,
     },
 }
 
-/// What a host needs to be a member.
+/// The keys, files and settings that a joining host needs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Welcome {
     /// The cluster's name.
     pub cluster: String,
-    /// The number of the new host.
+    /// The new host's node ID.
     pub id: u32,
-    /// The authority's certificate.
+    /// The CA's certificate.
     pub ca: String,
-    /// The authority's key.
+    /// The CA's key.
     pub ca_key: String,
     /// The new host's certificate.
     pub certificate: String,
-    /// Corosync's key; none where nothing is encrypted.
+    /// Corosync's key. `None` if the cluster has none, because it does not encrypt.
     pub authkey: Option<FileContent>,
-    /// The port of the daemons.
     pub peer_port: u16,
-    /// The patterns of agreed files.
+    /// The patterns of synchronised files.
     pub patterns: Vec<String>,
-    /// Agreed files beside those above, by path.
+    /// The synchronised files other than the built-in ones, by path.
     pub files: BTreeMap<String, FileContent>,
-    /// The clock of the host that answers, in milliseconds since the Unix epoch.
+    /// The replying host's clock, in milliseconds since the Unix epoch.
     pub wall_ms: u64,
-    /// The highest number that a host of the cluster has ever had, as far as is known.
+    /// The highest node ID that the cluster is known to have ever used.
     #[serde(default)]
     pub highest_id: u32,
 }

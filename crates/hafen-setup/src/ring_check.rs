@@ -1,8 +1,8 @@
-//! Whether this host's Corosync may start.
+//! Decides whether this host's Corosync may start.
 //!
-//! Corosync needs every host to reach every other one. Where two cannot reach each other and a third one reaches both, no ring lasts:
-//! quorum comes and goes, and one host after the other is fenced, for as long as the network is broken. So a host does not enter a ring
-//! while it cannot reach one of its members. It stays out, runs nothing, and enters by itself once it reaches them all.
+//! Corosync needs every host to reach every other one. If two hosts cannot reach each other and a third reaches both, no ring is
+//! stable: quorum comes and goes, and hosts are fenced in turn for as long as the network is broken. So a host does not join a
+//! ring while it cannot reach one of its members. It stays out, runs nothing, and joins automatically once it reaches them all.
 
 use std::io::ErrorKind;
 use std::net::{SocketAddr, TcpStream};
@@ -21,27 +21,28 @@ use crate::request::{PeerReply, PeerRequest};
 use crate::services::Service;
 use crate::{Paths, SetupError, disk};
 
-/// How long a host may take to take a connection: a first packet that is lost is sent again after a second.
+/// Timeout of a TCP connect. It covers a lost first packet, which is retransmitted after a second.
 const REACH_TIMEOUT: Duration = Duration::from_millis(2500);
-/// How long a host may take to answer.
+/// Timeout for a reply.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// How long rings have to change before a host gives way.
+/// Time for which the ring must be unstable before a host stops its Corosync.
 const STEADY: Duration = Duration::from_secs(3);
-/// Between two looks whether Corosync has ended.
+/// Interval for polling whether Corosync has exited.
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// What mends it, after the name of the host that stays out.
+/// The hint that follows the message about a host that stays out.
 pub(crate) const MEND: &str = "Repair the network between them: it then joins by itself";
-/// How long Corosync may take to end.
+/// Timeout for Corosync to exit.
 const END_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Says whether Corosync may start here. What keeps it from that is remembered until it starts.
+/// Checks whether Corosync may start on this host. If not, the reason is recorded until it starts.
 ///
 /// # Errors
-/// When this host has to stay out, with the reason.
+///
+/// This host must stay out of the ring.
 pub fn check(host: &Host) -> Result<(), SetupError> {
     let path = host.paths.kept_out();
-    // Without a working configuration nobody can be asked, and Corosync itself says what is wrong with it.
+    // Allow the start on an error. Without a valid configuration no peer can be asked, and Corosync reports the problem itself.
     let Some(reason) = obstacle(host).unwrap_or_default() else {
         return disk::remove(&path);
     };
@@ -52,12 +53,13 @@ pub fn check(host: &Host) -> Result<(), SetupError> {
     ))
 }
 
-/// Why this host stays out of the ring, if it does: what follows its name in a sentence.
+/// Returns the reason why this host stays out of the ring, if it does. The text continues a sentence that begins with the host's
+/// name.
 pub fn reason(paths: &Paths) -> Option<String> {
     disk::read_text_optional(&paths.kept_out()).ok().flatten()
 }
 
-/// The hosts that stay out of the ring of this one, a sentence for each.
+/// Returns a message for each host that stays out of this host's ring.
 pub fn outsiders(host: &Host) -> Vec<String> {
     let ask = || {
         let ring = host.services.ring_members()?;
@@ -73,10 +75,7 @@ pub fn outsiders(host: &Host) -> Vec<String> {
     told.collect()
 }
 
-/// Starts Corosync if it was kept from that and may start now. Whether this host still stays out.
-///
-/// # Errors
-/// When Corosync does not start.
+/// Starts Corosync if it was held back and the check passes. Returns whether this host still stays out.
 pub(crate) fn start_if_free(host: &Host) -> Result<bool, SetupError> {
     if reason(&host.paths).is_none() {
         return Ok(false);
@@ -91,16 +90,17 @@ pub(crate) fn start_if_free(host: &Host) -> Result<bool, SetupError> {
     Ok(false)
 }
 
-/// Stops Corosync where no ring lasts because two hosts do not reach each other, and this one is the one that gives way. Whether it did.
-/// The others then have quorum again.
+/// Stops Corosync if the ring is unstable because two hosts cannot reach each other, and this host is the one to leave. The
+/// others then regain quorum. Returns whether it stopped Corosync.
 ///
 /// # Errors
-/// When the others, Corosync or the daemon cannot be asked.
+///
+/// The ring's state cannot be read, or the command to stop Corosync fails.
 pub fn give_way(host: &Host) -> Result<bool, SetupError> {
     if host.services.quorate()? == Some(true) || obstacle(host)?.is_none() {
         return Ok(false);
     }
-    // Rings also change for a moment when hosts come and go.
+    // The ring also changes briefly when hosts join or leave.
     thread::sleep(STEADY);
     let Some(reason) = obstacle(host)?.filter(|_| host.services.quorate().is_ok_and(|now| now != Some(true)))
     else {
@@ -109,12 +109,12 @@ pub fn give_way(host: &Host) -> Result<bool, SetupError> {
     if !may_leave(host).unwrap_or(false) {
         return Ok(false);
     }
-    // Remembered first: whoever looks next starts it again when the network works.
+    // Record the reason first, so that `start_if_free` restarts Corosync once the network works.
     remember(host, &reason)?;
     host.services.tool("corosync-cfgtool", &["-H"])?;
     let end = Instant::now() + END_TIMEOUT;
     while host.services.runs(Service::Corosync)? {
-        // Somebody that uses Corosync may have refused.
+        // A client of Corosync may have vetoed the shutdown.
         if Instant::now() >= end {
             disk::remove(&host.paths.kept_out())?;
             return Ok(false);
@@ -124,7 +124,7 @@ pub fn give_way(host: &Host) -> Result<bool, SetupError> {
     Ok(true)
 }
 
-/// Whether nothing starts a second time elsewhere when this host leaves its ring: the others fence it, or nothing runs here.
+/// Whether this host can leave its ring without a resource running twice: either fencing is enabled, or nothing runs here.
 fn may_leave(host: &Host) -> Result<bool, ClientError> {
     let mut client = Client::connect(&host.paths.daemon_socket(), TIMEOUT)?;
     let runs_nothing = !client.status()?.resources.iter().any(|one| one.hosts.contains(&host.name));
@@ -142,7 +142,7 @@ fn obstacle(host: &Host) -> Result<Option<String>, SetupError> {
     let conf = host.corosync_conf()?;
     let others = host.others(&conf);
     let (mut reached, mut unreached) = reach(host, &others);
-    // A firewall may close the daemons' port alone.
+    // A firewall may block only the peer port, so a connected Corosync link counts as reachable.
     let links = CheckFacts::links(host);
     let is_linked = |node: &NodeEntry| links.iter().any(|link| link.to == node.id && link.connected);
     reached.extend(unreached.extract_if(.., |node| is_linked(node)));
@@ -156,7 +156,8 @@ fn obstacle(host: &Host) -> Result<Option<String>, SetupError> {
     Ok(judge(own, &facts.collect::<Vec<_>>(), &unreached))
 }
 
-/// What keeps this host out, by what the hosts that it reaches say, and those that it does not reach.
+/// Returns the reason why this host must stay out, if any, from the facts of the reachable hosts and the list of unreachable
+/// ones.
 fn judge(own: u32, reached: &[Facts], unreached: &[NodeEntry]) -> Option<String> {
     let connected = |facts: &Facts, id: u32| {
         facts.ring_members.contains(&id)
@@ -171,13 +172,13 @@ fn judge(own: u32, reached: &[Facts], unreached: &[NodeEntry]) -> Option<String>
         let reached_by_all = |node: &&NodeEntry| reached.iter().all(|facts| connected(facts, node.id));
         let gives_way = match alive[..] {
             _ if !has_majority => true,
-            // Whoever more hosts do not reach gives way; of two, the one with the higher number.
+            // The host with more unreachable peers leaves. In a tie between two, the one with the higher node ID does.
             [other] => reached_by_all(&other) && own > other.id,
             _ => alive.iter().all(reached_by_all),
         };
         alive.retain(|_| gives_way);
     } else {
-        // A ring with quorum stays as it is.
+        // A quorate ring has priority: stay out if any of its members is unreachable.
         let members = |node: &&NodeEntry| quorate.iter().any(|facts| facts.ring_members.contains(&node.id));
         alive.extend(unreached.iter().filter(members));
     }
@@ -192,7 +193,7 @@ fn judge(own: u32, reached: &[Facts], unreached: &[NodeEntry]) -> Option<String>
     })
 }
 
-/// The hosts to which a connection can be made on any link, and the others.
+/// Splits the hosts into those that are reachable on at least one link, and the rest.
 fn reach(host: &Host, others: &[NodeEntry]) -> (Vec<NodeEntry>, Vec<NodeEntry>) {
     let mut found = (Vec::new(), Vec::new());
     thread::scope(|scope| {
@@ -207,7 +208,7 @@ fn reach(host: &Host, others: &[NodeEntry]) -> (Vec<NodeEntry>, Vec<NodeEntry>) 
 }
 
 fn is_reached(host: &Host, node: &NodeEntry) -> bool {
-    // Who refuses a connection was reached.
+    // A refused connection proves that the host is reachable.
     let connects = |address: &SocketAddr| match TcpStream::connect_timeout(address, REACH_TIMEOUT) {
         Ok(_) => true,
         Err(error) => error.kind() == ErrorKind::ConnectionRefused,
@@ -227,7 +228,7 @@ mod tests {
     use super::*;
     use crate::check::LinkState;
 
-    /// A host with links to these, in a ring with them or (without quorum) alone.
+    /// Returns the facts of a host with links to `others`. With quorum it is in a ring with them, otherwise alone.
     fn sees(id: u32, others: &[u32], quorate: bool) -> Facts {
         let links = others.iter().map(|&to| LinkState { link: 0, to, connected: true }).collect();
         let ring = if quorate { others.iter().copied().chain([id]).collect() } else { vec![id] };
@@ -251,12 +252,13 @@ mod tests {
         let said = judge(2, &[sees(3, &[1], true)], &nodes(&[1])).expect("it stays out");
         assert!(said.contains("cannot reach host1, and host3 can"), "{said}");
         assert!(judge(1, &[sees(3, &[2], true)], &nodes(&[2])).is_some(), "whatever its number is");
-        // It is off, or nobody can tell.
+        // Host 1 is off, or no reachable host can report on it.
         assert_eq!(judge(2, &[sees(3, &[], true)], &nodes(&[1])), None);
         assert_eq!(judge(2, &[], &nodes(&[1])), None);
     }
 
-    /// All hosts that are on, in a network in which these do not reach each other: those that remain must have quorum.
+    /// Returns the hosts that stay in the ring when all are up and the pairs in `cuts` cannot reach each other. They must have
+    /// quorum.
     fn remaining(hosts: u32, cuts: &[(u32, u32)]) -> Vec<u32> {
         let reaches = |one: u32, other: u32| {
             one != other && !cuts.contains(&(one, other)) && !cuts.contains(&(other, one))

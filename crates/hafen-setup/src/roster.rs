@@ -1,4 +1,4 @@
-//! The hosts of the cluster, as this host knew them last: what counts while corosync.conf cannot be read, also after a restart.
+//! The last known node list, stored on disk. It applies while corosync.conf is unreadable, also after a restart.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::corosync_conf::{CorosyncConf, NodeEntry};
 use crate::{Paths, SetupError, clock, disk};
 
-/// The file, as hosts see it.
+/// The file's absolute path on a host.
 pub(crate) const PATH: &str = "/var/lib/hafen/known-hosts.json";
 
 /// Limit of removed hosts whose addresses are kept.
@@ -23,17 +23,17 @@ pub struct RemovedHost {
     pub removed_seconds: u64,
 }
 
-/// What is kept.
+/// The stored record.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Roster {
-    /// The numbers of the hosts.
+    /// The members' node IDs.
     pub(crate) hosts: BTreeSet<u32>,
-    /// The highest number that a host ever had: none is given twice, since a removed host keeps its certificate.
+    /// The highest node ID ever used. IDs are never reused, since a removed host keeps its certificate.
     pub(crate) highest_id: u32,
-    /// The names of all hosts that there ever were: one that is not there any more was taken out.
+    /// The names of all past and present members. A name that is not in the node list belongs to a removed host.
     #[serde(default)]
     pub(crate) names: BTreeSet<String>,
-    /// The hosts with their addresses: where to ask for a corosync.conf that is broken here.
+    /// The members with their addresses, for fetching corosync.conf if the local one is broken.
     #[serde(default)]
     pub(crate) nodes: Vec<NodeEntry>,
     /// The hosts that were removed last, newest first.
@@ -46,7 +46,7 @@ impl Roster {
         serde_json::from_slice(&disk::read_optional(&paths.at(PATH)).ok()??).ok()
     }
 
-    /// What follows from a configuration, after what was known.
+    /// Returns this roster, updated from a corosync.conf.
     pub(crate) fn after(&self, conf: &CorosyncConf) -> Self {
         let hosts: BTreeSet<u32> = conf.nodes().iter().map(|node| node.id).collect();
         let names =
@@ -82,10 +82,7 @@ impl Roster {
     }
 }
 
-/// Keeps the hosts of a configuration. One without hosts is none.
-///
-/// # Errors
-/// When it cannot be written.
+/// Updates the stored roster from a corosync.conf. One with an empty node list is not stored.
 pub(crate) fn remember(paths: &Paths, conf: &CorosyncConf) -> Result<Roster, SetupError> {
     let known = Roster::load(paths);
     let now = known.clone().unwrap_or_default().after(conf);
@@ -95,12 +92,12 @@ pub(crate) fn remember(paths: &Paths, conf: &CorosyncConf) -> Result<Roster, Set
     Ok(now)
 }
 
-/// The hosts of the cluster: those of corosync.conf, else those that were known last. None where there never were any.
+/// Returns the roster from corosync.conf, or the stored one if that file is unusable. `None` if neither exists.
 pub(crate) fn now(paths: &Paths) -> Option<Roster> {
     let text = disk::read_text_optional(&paths.corosync_conf()).ok().flatten().unwrap_or_default();
     match text.parse::<CorosyncConf>() {
         Ok(conf) if !conf.nodes().is_empty() => {
-            // A disk that is full must lock nobody out.
+            // A full disk must not lock out any host.
             Some(remember(paths, &conf).unwrap_or_else(|_| Roster::default().after(&conf)))
         }
         _ => Roster::load(paths),

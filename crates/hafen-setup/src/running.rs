@@ -1,4 +1,5 @@
-//! What runs on the hosts, beside what their files say: a change is done when every Corosync and every daemon goes by it.
+//! The configuration that hosts actually run with, as opposed to their files. A change is complete when every Corosync and every
+//! daemon has applied it.
 
 use std::collections::BTreeSet;
 use std::thread;
@@ -16,48 +17,47 @@ use crate::network::InterfaceAddress;
 use crate::peer::Credentials;
 use crate::request::{PeerReply, PeerRequest};
 
-/// How long the hosts may take until they go by a change.
+/// Timeout for all hosts to apply a change.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// How long a host may take to tell what runs.
+/// Timeout for a host's reply.
 const ASK_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long this host's daemon may take to answer.
+/// Timeout for the local daemon's reply.
 const DAEMON_TIMEOUT: Duration = Duration::from_secs(5);
-/// Between two looks.
+/// Polling interval.
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
-/// Corosync is told again that its file has changed, where it missed that.
+/// Interval for repeating the reload while some Corosync has missed the change.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(2);
 
-/// What runs on a host. Fields that are added have defaults.
+/// The running configuration of a host. Fields that are added later have defaults.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Running {
-    /// The version of corosync.conf with which its Corosync runs; none while it does not run.
+    /// The `config_version` that its Corosync runs with. `None` if Corosync is not running.
     pub config_version: Option<u64>,
-    /// The numbers of the hosts that its Corosync knows of.
+    /// The node IDs in its Corosync's node list.
     pub listed: BTreeSet<u32>,
-    /// The hosts that its daemon counts; none while it does not answer.
+    /// The hosts in its daemon's host list. `None` if the daemon does not answer.
     pub counted: Option<BTreeSet<String>>,
-    /// Whether its daemon has that on its disk.
+    /// Whether its daemon has written that list to disk.
     pub on_disk: bool,
-    /// Its addresses.
     pub addresses: Vec<InterfaceAddress>,
-    /// The hosts that need not agree to a change, as it sees the cluster.
+    /// The hosts that need not take part in a change, in its view of the cluster.
     pub off: BTreeSet<String>,
 }
 
-/// What this host's daemon says of the cluster; nothing while it does not answer.
+/// Returns the cluster status from the local daemon, or `None` if the daemon does not answer.
 pub(crate) fn status(host: &Host) -> Option<StatusReport> {
     let asked = Client::connect(&host.paths.daemon_socket(), DAEMON_TIMEOUT);
     asked.and_then(|mut client| client.status()).ok()
 }
 
-/// The hosts that need not agree to a change: this part of the cluster has quorum, and they are known to run nothing. They take
-/// the change over when they are back (see [`crate::comeback`]).
+/// Returns the hosts that need not take part in a change: this partition has quorum, and they are known to run nothing. They
+/// adopt the change when they return (see [`crate::comeback`]).
 pub(crate) fn off(host: &Host) -> BTreeSet<String> {
     status(host).map(|status| off_in(host, status)).unwrap_or_default()
 }
 
-/// The same, as other hosts see it, where this host's daemon has stopped.
+/// Like [`off`], but asks the other hosts if the local daemon has stopped.
 pub(crate) fn off_for_others(host: &Host, conf: &CorosyncConf) -> BTreeSet<String> {
     if status(host).is_some() {
         return off(host);
@@ -99,16 +99,16 @@ pub(crate) fn gather(host: &Host) -> Running {
     }
 }
 
-/// What goes by a change.
+/// The components that must have applied a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Depth {
-    /// Corosync.
+    /// Corosync only.
     Corosync,
-    /// Corosync, and the hosts that the daemons count.
+    /// Corosync and the daemons' host lists.
     Daemons,
 }
 
-/// What of a host does not go by a configuration yet.
+/// The component of a host that has not applied a configuration yet, with a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Late {
     Corosync(String),
@@ -147,7 +147,7 @@ impl Running {
     }
 }
 
-/// What is late on this host and on others.
+/// Returns the components that have not applied `conf`, on this host and on `others`.
 fn all_late(
     host: &Host,
     credentials: &Credentials,
@@ -160,7 +160,7 @@ fn all_late(
         late.extend(match answer {
             Ok(PeerReply::Running(running)) => running.late(&name, conf, depth),
             Ok(_) => None,
-            // An earlier version of hafen does not tell.
+            // An earlier version of hafen does not support this request.
             Err(SetupError::Refused { what, .. }) if what.contains("is not understood") => None,
             Err(error) => Some(Late::Daemon(error.to_string())),
         });
@@ -168,7 +168,7 @@ fn all_late(
     late
 }
 
-/// Whether Corosync on this host or on others runs with another corosync.conf than this one: whoever changed it was interrupted.
+/// Whether Corosync on this host or on `others` has not loaded `conf`. That means that a change was interrupted.
 pub(crate) fn corosync_is_late(
     host: &Host,
     credentials: &Credentials,
@@ -179,10 +179,11 @@ pub(crate) fn corosync_is_late(
     late.iter().any(|one| matches!(one, Late::Corosync(_)))
 }
 
-/// Waits until this host's daemon is a member of a cluster with quorum: before that it cannot tell who is off.
+/// Waits until the local daemon is a member of a quorate cluster. Until then it cannot determine which hosts are off.
 ///
 /// # Errors
-/// When it is not within half a minute.
+///
+/// That takes more than 30 s.
 pub(crate) fn until_member(host: &Host) -> Result<(), SetupError> {
     let end = Instant::now() + TIMEOUT;
     let _waiting = Waiting::new("this host's daemon to be a member of a cluster with quorum");
@@ -206,10 +207,11 @@ pub(crate) fn until_member(host: &Host) -> Result<(), SetupError> {
     Ok(())
 }
 
-/// Waits until this host and these others go by a configuration; a Corosync that missed it is told again.
+/// Waits until this host and `others` have applied `conf`. Repeats the reload if a Corosync missed it.
 ///
 /// # Errors
-/// When one does not within half a minute: it is named, with the reason.
+///
+/// A host takes more than 30 s. The error names the host and the reason.
 pub(crate) fn until(
     host: &Host,
     credentials: &Credentials,

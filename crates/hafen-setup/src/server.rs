@@ -1,4 +1,4 @@
-//! What a host answers at its port: requests of other hosts, and hosts that want to join.
+//! The request handlers of the peer port, for members and for joining hosts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -17,12 +17,12 @@ use crate::{
     resolve, roster, running, site, switch_over,
 };
 
-/// Hosts on Corosync, at most.
+/// Limit of hosts in Corosync's node list.
 pub const HOSTS_MAXIMUM: usize = 32;
-/// Bytes of agreed files that a new host is given along (128 KiB in base64 fit its frame many times over).
+/// Limit of the total size (4 MiB) of synchronised files sent to a joining host, so that they fit in one frame as base64.
 const WELCOME_BYTES_MAXIMUM: usize = 4 << 20;
 
-/// Answers for this host.
+/// Handles the requests to this host.
 #[derive(Debug)]
 pub struct Service {
     source: Source,
@@ -31,24 +31,24 @@ pub struct Service {
 
 #[derive(Debug)]
 enum Source {
-    /// Looked at anew for each request: addresses and configuration may change.
+    /// The real host, read again for each request, since its addresses and configuration may change.
     This(Paths),
-    /// As it is told.
+    /// A fixed description of a host.
     Told(Box<Host>),
 }
 
 impl Service {
-    /// For the host that this process runs on.
+    /// Creates the service for the host that this process runs on.
     pub fn new(paths: Paths) -> Self {
         Self::with(Source::This(paths))
     }
 
-    /// For a host that is described.
+    /// Creates the service for a fixed description of a host.
     pub fn of(host: Host) -> Self {
         Self::with(Source::Told(Box::new(host)))
     }
 
-    /// The same, which delivers alerts for other hosts.
+    /// Sets the function that delivers alerts for other hosts.
     #[must_use]
     pub fn delivering(self, deliver: Deliver) -> Self {
         Self { deliver, ..self }
@@ -56,7 +56,7 @@ impl Service {
 
     fn with(source: Source) -> Self {
         let service = Self { source, deliver: |_, _, _| Err("this host sends no alerts".to_owned()) };
-        // Keeps the list of hosts while it can be read.
+        // Store the node list while corosync.conf is readable.
         let _ = roster::now(service.paths());
         service
     }
@@ -131,7 +131,7 @@ impl Service {
             }
             Ok::<_, SetupError>((admission, conf))
         };
-        // Who has no good token never holds the lock.
+        // Check before locking, so that a client without a valid token never holds the lock.
         check()?;
         let _lock = host.lock()?;
         let (admission, conf) = check()?;
@@ -164,7 +164,7 @@ impl Service {
     }
 }
 
-/// A token by which a host has joined is over when that host was taken out. One for a remote node admits no host.
+/// Rejects a token that is for a remote node, or whose host has joined and was removed since.
 fn still_good(admission: &Admission, conf: &CorosyncConf, name: &str) -> Result<(), SetupError> {
     if admission.remote_only {
         return Err(SetupError::input(
@@ -182,7 +182,7 @@ fn still_good(admission: &Admission, conf: &CorosyncConf, name: &str) -> Result<
     ))
 }
 
-/// The number of a host that is a member and asks for new certificates.
+/// Returns the node ID of a member that asks for new certificates. Its name and one of its addresses must match the node list.
 fn returning(host: &Host, conf: &CorosyncConf, joiner: &Joiner) -> Result<u32, SetupError> {
     let own = |address: &String| {
         let found = resolve(address, 0).unwrap_or_default();
@@ -197,7 +197,7 @@ fn returning(host: &Host, conf: &CorosyncConf, joiner: &Joiner) -> Result<u32, S
     }
 }
 
-/// Requests that change something and are answered with `Done`.
+/// Handles the requests that change state and are answered with `Done`.
 fn carry_out(host: &Host, from: u32, request: PeerRequest) -> Result<(), SetupError> {
     match request {
         PeerRequest::PutFile { path, content, expected } => {
@@ -273,7 +273,7 @@ fn parts(error: SetupError) -> (crate::Kind, String, String) {
     }
 }
 
-/// The second half of joining: the new host is in the configuration of all hosts afterwards.
+/// The second step of a join: adds the new host to corosync.conf on all hosts.
 fn confirm(
     host: &Host,
     tokens: &TokenStore,
@@ -297,7 +297,8 @@ fn confirm(
         }
         change::change(host, &BTreeSet::new(), |conf| {
             conf.add_node(&node);
-            // The vote of a host that does not run yet could cost the quorum, when another one is lost: it gets it when it is here.
+            // The new host gets its vote once it runs. Before that, the extra expected vote could cost quorum if another host
+            // fails.
             conf.set_vote(&node.name, false);
             conf.derive_two_node();
             Ok(())
@@ -307,8 +308,8 @@ fn confirm(
     Ok(JoinReply::Admitted { corosync_conf: text })
 }
 
-/// The entry of the nodelist for a host that wants to join. One that was taken in by this very token, and did not hear of it, has
-/// its entry already.
+/// Builds the node list entry for a joining host. Returns the existing entry if this token already admitted the host, which then
+/// missed the reply.
 fn new_node(
     host: &Host,
     conf: &CorosyncConf,
@@ -360,7 +361,7 @@ fn new_node(
     Ok(NodeEntry { id, name: joiner.name.clone(), addresses })
 }
 
-/// The joiner's address in the network of a link.
+/// Returns the joining host's address in the network of a link.
 fn address_on(
     host: &Host,
     own: &NodeEntry,
@@ -380,10 +381,7 @@ fn address_on(
     Ok(chosen.address.to_string())
 }
 
-/// Whether a name is one that certificates, Corosync and the CIB can all hold.
-///
-/// # Errors
-/// When it is not.
+/// Checks that a host name is valid in certificates, in Corosync and in the CIB.
 pub fn check_name(name: &str) -> Result<(), SetupError> {
     let letter = |char: char| char.is_ascii_alphanumeric() || "-.".contains(char);
     let edge = |char: char| char.is_ascii_alphanumeric();

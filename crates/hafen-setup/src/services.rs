@@ -1,4 +1,4 @@
-//! Starting, stopping and asking after `corosync`, `corosync-qdevice` and `hafen`, and the tools of Corosync.
+//! Starts, stops and queries system services such as `corosync`, `corosync-qdevice` and `hafen`, and runs Corosync's tools.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -15,26 +15,25 @@ use hafen_client::Waiting;
 use crate::corosync_conf::NodeEntry;
 use crate::{Paths, SetupError, disk};
 
-/// How long starting or stopping a service may take.
+/// Timeout for starting or stopping a service.
 const SERVICE_TIMEOUT: Duration = Duration::from_secs(90);
-/// How long a tool of Corosync may take.
+/// Timeout for a Corosync tool.
 const TOOL_TIMEOUT: Duration = Duration::from_secs(20);
-/// How long the first try of a question to Corosync may take.
+/// Timeout for the first attempt of a read-only query.
 const FIRST_TRY_TIMEOUT: Duration = Duration::from_secs(5);
-/// How often a reload is tried again while Corosync is busy, and the pause before each try.
+/// Number of retries of a reload while Corosync is busy. `RELOAD_PAUSE` precedes each.
 const RELOAD_RETRIES: u32 = 60;
 const RELOAD_PAUSE: Duration = Duration::from_millis(500);
-/// Between two looks at a program that runs.
+/// Interval for polling a child process.
 const LOOK_INTERVAL: Duration = Duration::from_millis(10);
-/// No more is read of what a program prints (64 MiB: it may be a CIB).
+/// Limit of the output read from a program (64 MiB, since it may be a CIB).
 const OUTPUT_BYTES_MAXIMUM: u64 = 64 << 20;
 
-/// A service of a host.
+/// A system service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Service {
-    /// Corosync itself.
     Corosync,
-    /// Its link to a quorum device.
+    /// Corosync's client for a quorum device.
     QuorumDevice,
     /// Hafen's daemon.
     Hafen,
@@ -47,7 +46,7 @@ pub enum Service {
 }
 
 impl Service {
-    /// Its name.
+    /// Returns the name that the service manager uses.
     pub fn name(self) -> &'static str {
         match self {
             Self::Corosync => "corosync",
@@ -60,14 +59,13 @@ impl Service {
     }
 }
 
-/// Who starts services on this host.
+/// The service manager of this host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Manager {
-    /// systemd runs.
     Systemd,
     /// The program that `/etc/hafen/service-command` names: `PROGRAM start|stop|restart|status NAME`.
     Program(PathBuf),
-    /// Nobody: the user must.
+    /// No manager. The user must start and stop services by hand.
     Nobody,
 }
 
@@ -75,28 +73,28 @@ pub enum Manager {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Services {
     manager: Manager,
-    /// Searched for tools before `PATH`.
+    /// A folder that is searched for tools before `PATH`.
     tools: Option<PathBuf>,
-    /// Where Corosync writes the number of its process.
+    /// Corosync's PID file.
     corosync_pid: PathBuf,
 }
 
-/// What a program said.
+/// A program's exit status and output.
 #[derive(Debug, Clone)]
 pub struct Said {
-    /// How it ended.
     pub status: ExitStatus,
-    /// Its output, and behind it what it wrote to standard error.
+    /// Standard output, followed by standard error.
     pub text: String,
-    /// How much of `text` is its output, in bytes.
+    /// The length of the standard output within `text`, in bytes.
     output_bytes: usize,
 }
 
 impl Services {
-    /// Looks who starts services here.
+    /// Detects this host's service manager.
     ///
     /// # Errors
-    /// When the file that names a program cannot be read.
+    ///
+    /// `/etc/hafen/service-command` is unreadable, or does not contain an absolute path.
     pub fn find(paths: &Paths) -> Result<Self, SetupError> {
         let file = paths.service_command();
         let manager = if let Some(text) = disk::read_text_optional(&file)? {
@@ -116,22 +114,18 @@ impl Services {
         Ok(Self { manager, tools: None, corosync_pid: paths.at("/run/corosync.pid") })
     }
 
-    /// With tools of Corosync in this folder, where they are there.
+    /// Prefers the Corosync tools in this folder to those in `PATH`.
     #[must_use]
     pub fn with_tools(mut self, folder: impl Into<PathBuf>) -> Self {
         self.tools = Some(folder.into());
         self
     }
 
-    /// Who starts services here.
     pub fn manager(&self) -> &Manager {
         &self.manager
     }
 
-    /// Starts a service, now and at every boot; one that runs stays as it is.
-    ///
-    /// # Errors
-    /// When it does not start, with what was said about it.
+    /// Starts a service unless it is running. Under systemd, also enables it at boot.
     pub fn start(&self, service: Service) -> Result<(), SetupError> {
         if self.manager == Manager::Systemd
             && !run("systemctl", &["is-enabled", service.name()], SERVICE_TIMEOUT)?.status.success()
@@ -144,10 +138,11 @@ impl Services {
         self.order(&["start"], service)
     }
 
-    /// Begins to shut the host down.
+    /// Starts powering the host off, without waiting.
     ///
     /// # Errors
-    /// When systemd refuses, or does not run.
+    ///
+    /// systemd refuses, or is not the service manager.
     pub fn power_off(&self) -> Result<(), SetupError> {
         let refusal = match self.manager {
             Manager::Systemd => {
@@ -163,10 +158,7 @@ impl Services {
         refusal.map_or(Ok(()), |why| Err(SetupError::state(why, "Power the host off by hand")))
     }
 
-    /// Stops a service that may have stopped already; it does not come back at a boot.
-    ///
-    /// # Errors
-    /// When it does not stop.
+    /// Stops a service if it is running. Under systemd, also disables it at boot.
     pub fn stop(&self, service: Service) -> Result<(), SetupError> {
         if self.manager == Manager::Systemd {
             self.order(&["disable"], service)?;
@@ -176,23 +168,20 @@ impl Services {
         self.order(&["stop"], service)
     }
 
-    /// Stops a service until it is started again, or the host boots.
+    /// Stops a service without disabling it at boot.
     pub(crate) fn pause(&self, service: Service, timeout: Duration) -> Result<(), SetupError> {
         self.order_within(&["stop"], service, timeout)
     }
 
-    /// Stops and starts a service.
-    ///
-    /// # Errors
-    /// When that fails.
     pub fn restart(&self, service: Service) -> Result<(), SetupError> {
         self.order(&["restart"], service)
     }
 
-    /// Whether a service runs.
+    /// Whether a service is running.
     ///
     /// # Errors
-    /// When nobody can tell.
+    ///
+    /// There is no service manager, or it does not answer.
     pub fn runs(&self, service: Service) -> Result<bool, SetupError> {
         let said = match &self.manager {
             Manager::Systemd => run("systemctl", &["is-active", "--quiet", service.name()], SERVICE_TIMEOUT)?,
@@ -212,7 +201,7 @@ impl Services {
             && service == Service::Corosync
             && matches!(words, ["stop" | "restart"])
         {
-            // Otherwise systemd would drain this host first, and the daemon may be the one that asks.
+            // Otherwise systemd would drain this host first, and the caller may be the daemon itself.
             arguments.push("--job-mode=ignore-dependencies");
         }
         arguments.push(service.name());
@@ -235,18 +224,20 @@ impl Services {
         ))
     }
 
-    /// Runs a tool of Corosync (`corosync-cfgtool`, ...).
+    /// Runs a Corosync tool, such as `corosync-cfgtool`.
     ///
     /// # Errors
-    /// When it is not installed, or does not end in time.
+    ///
+    /// The tool is not installed, or times out. A non-zero exit status is not an error.
     pub fn tool(&self, name: &str, arguments: &[&str]) -> Result<Said, SetupError> {
         run(self.tool_path(name), arguments, TOOL_TIMEOUT)
     }
 
-    /// Runs a tool of Corosync that only reads. One that hangs, as it can while Corosync starts, is run once more.
+    /// Runs a read-only Corosync tool. Retries once if it hangs, which can happen while Corosync starts.
     ///
     /// # Errors
-    /// When it is not installed, or hangs both times.
+    ///
+    /// The tool is not installed, or hangs both times.
     pub fn ask(&self, name: &str, arguments: &[&str]) -> Result<Said, SetupError> {
         run(self.tool_path(name), arguments, FIRST_TRY_TIMEOUT).or_else(|_| self.tool(name, arguments))
     }
@@ -256,10 +247,7 @@ impl Services {
         own.unwrap_or_else(|| PathBuf::from(name))
     }
 
-    /// Has the Corosync of every host read its corosync.conf again.
-    ///
-    /// # Errors
-    /// When Corosync does not take it.
+    /// Makes Corosync reload corosync.conf on all hosts.
     pub fn reload_corosync(&self) -> Result<(), SetupError> {
         let mut output = self.tool("corosync-cfgtool", &["-R"])?;
         // Corosync refuses all requests while a ring forms, as it does right after a join.
@@ -279,10 +267,7 @@ impl Services {
         ))
     }
 
-    /// Has Corosync read a configuration without acting on it.
-    ///
-    /// # Errors
-    /// With what Corosync finds wrong in it.
+    /// Validates a configuration file with Corosync, without applying it.
     pub fn test_corosync_conf(&self, file: &Path) -> Result<(), SetupError> {
         let file = file.to_string_lossy();
         let said = self.tool("corosync", &["-t", "-c", &file])?;
@@ -295,8 +280,8 @@ impl Services {
         ))
     }
 
-    /// The version of this host's Corosync: of the one that runs, which an update may have replaced on the disk, else of the one
-    /// that is installed. None where that cannot be told.
+    /// Returns the version of the running Corosync, which an update may have replaced on disk, or else of the installed one.
+    /// `None` if it cannot be determined.
     pub fn corosync_version(&self) -> Option<String> {
         let pid: Option<u32> =
             fs::read_to_string(&self.corosync_pid).ok().and_then(|text| text.trim().parse().ok());
@@ -309,10 +294,11 @@ impl Services {
         of_running.and_then(version).or_else(|| version(self.tool("corosync", &["-v"]).ok()?))
     }
 
-    /// The numbers of the hosts that this host's Corosync sees, itself among them; none while it does not answer.
+    /// Returns the node IDs of the ring's members, including this host. Empty if Corosync does not answer.
     ///
     /// # Errors
-    /// When its tool is not installed.
+    ///
+    /// The tool is not installed, or hangs.
     pub fn ring_members(&self) -> Result<Vec<u32>, SetupError> {
         let said = self.ask("corosync-cmapctl", &["-b", "runtime.members."])?;
         let joined = said.text.lines().filter_map(|line| {
@@ -325,7 +311,7 @@ impl Services {
         Ok(ids)
     }
 
-    /// The hosts and addresses with which this host's Corosync runs; nothing while it does not answer.
+    /// Returns the node list that this host's Corosync runs with. Empty if Corosync does not answer.
     pub fn running_nodes(&self) -> Vec<NodeEntry> {
         let Ok(said) = self.ask("corosync-cmapctl", &["-b", "nodelist.node."]) else { return Vec::new() };
         let mut nodes: BTreeMap<&str, NodeEntry> = BTreeMap::new();
@@ -346,23 +332,24 @@ impl Services {
         nodes.into_values().filter(|node| node.id != 0).collect()
     }
 
-    /// The version of the configuration with which this host's Corosync runs; none while it does not answer.
+    /// Returns the `config_version` that this host's Corosync runs with, or `None` if it does not answer.
     pub fn running_config_version(&self) -> Option<u64> {
         let said = self.ask("corosync-cmapctl", &["-g", "totem.config_version"]).ok()?;
         said.text.lines().find_map(|line| line.rsplit_once('=')?.1.trim().parse().ok())
     }
 
-    /// Whether this host's Corosync has quorum; none while it does not answer.
+    /// Whether this host's Corosync has quorum. `None` if it does not answer.
     ///
     /// # Errors
-    /// When its tool is not installed.
+    ///
+    /// The tool is not installed, or hangs.
     pub fn quorate(&self) -> Result<Option<bool>, SetupError> {
         let said = self.ask("corosync-quorumtool", &["-s"])?;
         let line = said.text.lines().find_map(|line| line.strip_prefix("Quorate:"));
         Ok(line.map(|word| word.trim() == "Yes"))
     }
 
-    /// Whether the quorum device votes for this host; none while Corosync does not answer.
+    /// Whether the quorum device votes for this host. `None` if Corosync does not answer.
     #[must_use]
     pub fn quorum_device_votes(&self) -> Option<bool> {
         device_votes_in(&self.ask("corosync-quorumtool", &["-s"]).ok()?.text)
@@ -375,7 +362,7 @@ fn device_votes_in(text: &str) -> Option<bool> {
     Some(row.split_whitespace().nth(2)?.starts_with("A,V,"))
 }
 
-/// `Corosync Cluster Engine, version '3.1.7'`
+/// Parses a line such as `Corosync Cluster Engine, version '3.1.7'`.
 fn version_in(text: &str) -> Option<String> {
     let rest = text.lines().find_map(|line| line.split_once("version"))?.1;
     Some(rest.trim().trim_matches('\'').to_owned()).filter(|version| !version.is_empty())
@@ -391,14 +378,14 @@ fn nobody(verb: &str, service: Service) -> SetupError {
     )
 }
 
-/// What a program said, in one line.
+/// Returns the last three lines of a program's output as one line, or its exit status if there are none.
 fn summary(said: &Said) -> String {
     let lines: Vec<&str> = said.text.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
     let tail = lines[lines.len().saturating_sub(3)..].join("; ");
     if tail.is_empty() { said.status.to_string() } else { tail }
 }
 
-/// The standard output of a program that has to succeed.
+/// Runs a program and returns its standard output. A non-zero exit status is an error.
 pub(crate) fn output(program: &Path, arguments: &[&str], timeout: Duration) -> Result<String, SetupError> {
     let mut said = run(program, arguments, timeout)?;
     if !said.status.success() {
@@ -411,12 +398,12 @@ pub(crate) fn output(program: &Path, arguments: &[&str], timeout: Duration) -> R
     Ok(said.text)
 }
 
-/// Runs a program to its end, or ends it.
+/// Runs a program to completion, and kills it on a timeout.
 fn run(program: impl AsRef<OsStr>, arguments: &[&str], timeout: Duration) -> Result<Said, SetupError> {
     let path = PathBuf::from(program.as_ref());
     let child = Command::new(&path)
         .args(arguments)
-        // With these, Pacemaker's tools would work on a file and not on the cluster.
+        // With these variables, Pacemaker's tools would work on a file instead of the live cluster.
         .env_remove("CIB_file")
         .env_remove("CIB_shadow")
         .stdin(Stdio::null())
@@ -440,7 +427,7 @@ fn run(program: impl AsRef<OsStr>, arguments: &[&str], timeout: Duration) -> Res
     Ok(Said { status, output_bytes: output.len(), text: output + &take(errors) })
 }
 
-/// Does work that may hang on shared storage. The thread of work that hangs ends by itself.
+/// Runs work that may hang on shared storage, with a timeout. After a timeout, its thread is left to end by itself.
 pub(crate) fn in_time<T: Send + 'static>(
     what: &str,
     timeout: Duration,
@@ -454,7 +441,7 @@ pub(crate) fn in_time<T: Send + 'static>(
     })
 }
 
-/// Reads a pipe in a thread of its own: a service may keep it open longer than its starter lives.
+/// Reads a pipe in a separate thread, since a service may keep it open after the program that started it has exited.
 fn gather(pipe: Option<impl Read + Send + 'static>) -> mpsc::Receiver<String> {
     let (sender, receiver) = mpsc::channel();
     thread::spawn(move || {

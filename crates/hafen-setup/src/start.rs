@@ -1,4 +1,4 @@
-//! Starting Corosync and the daemon, and waiting until they do their work.
+//! Starts Corosync and the daemon, and waits until they are ready.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -10,30 +10,31 @@ use crate::membership::is_example;
 use crate::services::Service;
 use crate::{SetupError, clock, interrupted};
 
-/// How long Corosync may take until it sees the others.
+/// Timeout for Corosync to form a ring with the other hosts.
 const RING_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long the daemon may take until it answers.
+/// Timeout for the daemon to answer after its start.
 const DAEMON_TIMEOUT: Duration = Duration::from_secs(60);
-/// Between two looks.
+/// Polling interval.
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Starts Corosync with the configuration that is in place now, and waits until this host (and another one, where
-/// `others` are configured) is in the ring.
+/// Starts Corosync with the installed configuration. Waits until the ring has this host and, unless `others` is empty, one of
+/// those.
 ///
 /// # Errors
-/// When it does not start, or stays alone.
+///
+/// Corosync does not start, or stays alone.
 pub(crate) fn corosync(host: &Host, own_id: u32, others: &[u32]) -> Result<(), SetupError> {
     let joined = |members: &[u32]| {
         members.contains(&own_id) && (others.is_empty() || others.iter().any(|id| members.contains(id)))
     };
     if host.services.runs(Service::Corosync)? {
-        // Debian starts Corosync with its example, whose only host has the number 1, too.
+        // Debian starts Corosync with its example configuration, whose only node also has ID 1.
         let (running, wanted) = (host.services.running_nodes(), host.corosync_conf()?.nodes());
         let is_example = !running.is_empty() && is_example(&running) && running != wanted;
         if !is_example && joined(&host.services.ring_members()?) {
             return Ok(());
         }
-        // It runs with what was there before.
+        // Corosync still runs with the previous configuration.
         host.services.restart(Service::Corosync)?;
     } else {
         host.services.start(Service::Corosync)?;
@@ -67,9 +68,6 @@ fn alone(members: &[u32], own_id: u32, others: &[u32]) -> SetupError {
 }
 
 /// Starts the daemon, and waits until it answers.
-///
-/// # Errors
-/// When it does not start, or does not answer.
 pub(crate) fn daemon(host: &Host) -> Result<(), SetupError> {
     interrupted::end_leaving(&host.paths)?;
     host.services.start(Service::Hafen)?;
@@ -91,7 +89,7 @@ pub(crate) fn daemon(host: &Host) -> Result<(), SetupError> {
     }
 }
 
-/// What to tell about two clocks that differ.
+/// Returns a warning if this host's clock is 5 s or more off `wall_ms`, the clock of the host `name`.
 pub(crate) fn clock_note(name: &str, wall_ms: u64) -> Option<String> {
     let own = clock::wall_ms();
     let apart = own.abs_diff(wall_ms) / 1000;

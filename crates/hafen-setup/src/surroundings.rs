@@ -1,17 +1,17 @@
-//! What else on a host gets in Hafen's way: Pacemaker, a port that is taken, a missing group, a full disk.
+//! Detects conditions on a host that interfere with Hafen: a running Pacemaker, a port in use, a missing group, a full disk.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::{Host, Paths, SetupError};
 
-/// Processes of Pacemaker, as the kernel names them.
+/// Pacemaker's process names, as in `/proc/PID/comm`.
 const PACEMAKER: [&str; 2] = ["pacemakerd", "pacemaker-based"];
 /// Corosync's port on its first link.
 const COROSYNC_PORT: u16 = 5405;
 /// The state of a listening socket in `/proc/net/tcp`.
 const LISTENING: &str = "0A";
-/// A new member needs this much room for its store, in MiB.
+/// Free space that a new member needs for its store, in MiB.
 const FREE_MIB_MINIMUM: u64 = 16;
 
 /// The folder and name of each process in the same PID namespace as `/proc`. Containers have their own clusters.
@@ -25,7 +25,7 @@ fn processes(paths: &Paths) -> impl Iterator<Item = (PathBuf, String)> {
     })
 }
 
-/// The ids of the processes of a name, but for those that have ended.
+/// Returns the PIDs of the processes with this name, except exited ones and Hafen's own tools.
 pub fn processes_named(paths: &Paths, wanted: &str) -> Vec<u32> {
     let named = processes(paths).filter(|(folder, name)| {
         name == wanted && fs::read_link(folder.join("exe")).is_ok_and(|path| !path.ends_with("hafen"))
@@ -33,12 +33,9 @@ pub fn processes_named(paths: &Paths, wanted: &str) -> Vec<u32> {
     named.filter_map(|(folder, _)| folder.file_name()?.to_str()?.parse().ok()).collect()
 }
 
-/// Ends Pacemaker without giving it the time to stop resources. Returns how many processes it had.
-///
-/// # Errors
-/// When one cannot be ended.
+/// Kills Pacemaker with `SIGKILL`, so that it cannot stop resources. Returns the number of processes killed.
 pub fn kill_pacemaker(paths: &Paths) -> Result<usize, SetupError> {
-    // The first one would restart the others. The kernel cuts names off after 15 letters.
+    // `pacemakerd` goes first, since it would restart the others. The kernel truncates names to 15 characters.
     let names = [
         "pacemakerd",
         "pacemaker-contr",
@@ -63,7 +60,7 @@ pub fn pacemaker_runs(paths: &Paths) -> bool {
     processes(paths).any(|(folder, name)| PACEMAKER.contains(&name.as_str()) && !is_hafen(&folder))
 }
 
-/// The name of the program that listens on a port of `tcp` or `udp`.
+/// Returns the name of the program that listens on a `tcp` or `udp` port.
 fn owner_of(paths: &Paths, protocol: &str, port: u16) -> Option<String> {
     let table = |name: &str| fs::read_to_string(paths.at("/proc/net").join(name)).unwrap_or_default();
     let sockets = table(protocol) + &table(&format!("{protocol}6"));
@@ -104,7 +101,7 @@ fn has_room(paths: &Paths) -> Result<(), SetupError> {
     ))
 }
 
-/// Refuses where the services of a new member would not work.
+/// Checks that a new member's ports are free, and that its store has enough disk space.
 pub(crate) fn can_be_member(host: &Host) -> Result<(), SetupError> {
     port_is_free(&host.paths, "tcp", host.peer_port, "hafen")?;
     port_is_free(&host.paths, "udp", COROSYNC_PORT, "corosync")?;

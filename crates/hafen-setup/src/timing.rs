@@ -19,51 +19,51 @@ use serde::{Deserialize, Serialize};
 use crate::SetupError;
 use crate::corosync_conf::{CorosyncConf, Transport};
 
-/// Wanted where nothing else is asked for: a lost host is noticed within 2.5 s.
+/// Default time to detect a lost host (2.5 s).
 pub const DETECTION_MS_DEFAULT: u64 = 2_500;
-/// No detection time is longer: a minute.
+/// Limit of the detection time (one minute).
 pub const DETECTION_MS_MAXIMUM: u64 = 60_000;
-/// Forming the new ring and synchronising Corosync's services, in milliseconds.
+/// Time to form the new ring and synchronise Corosync's services, in milliseconds.
 pub const OVERHEAD_MS: u64 = 300;
-/// How long a host's Corosync may be kept from running, in milliseconds.
+/// The longest scheduling pause of a host's Corosync that is allowed for, in milliseconds.
 pub const PAUSE_MS: u64 = 300;
-/// What a hop is taken to cost where nothing was measured, in milliseconds.
+/// The assumed latency of a hop if there are no measurements, in milliseconds.
 const HOP_MS_UNMEASURED: f64 = 5.0;
-/// Rounds of the token that fit into its timeout: two may be lost.
+/// Token rotations that must fit into the token timeout. Two may be lost.
 const ROUNDS: f64 = 3.0;
-/// How often a token is sent again before it counts as lost.
+/// Range of token retransmits before the token counts as lost.
 const RETRANSMITS: std::ops::RangeInclusive<u64> = 4..=10;
-/// Corosync refuses to send a token again sooner than this, in milliseconds.
+/// The shortest retransmit interval that Corosync accepts, in milliseconds.
 const RETRANSMIT_MS_MINIMUM: f64 = 30.0;
 
-/// What was measured from one host to another over one link, from many echoes.
+/// Round-trip times from one host to another over one link.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct LinkMeasure {
-    /// Who measured.
+    /// The measuring host.
     pub from: String,
-    /// Who answered.
+    /// The answering host.
     pub to: String,
     /// The link's number.
     pub link: u8,
-    /// Echoes that came back.
+    /// The number of echoes that were answered.
     pub echoes: u32,
-    /// The shortest time there and back, in microseconds.
+    /// The shortest round-trip time, in microseconds.
     pub shortest_us: u64,
-    /// The middle of all times, in microseconds.
+    /// The median round-trip time, in microseconds.
     pub median_us: u64,
-    /// The longest time, in microseconds.
+    /// The longest round-trip time, in microseconds.
     pub longest_us: u64,
-    /// Why nothing, or not all, came back.
+    /// The error, if some or all echoes were not answered.
     pub failure: Option<String>,
 }
 
 impl LinkMeasure {
-    /// By how much the longest time exceeds the middle, in microseconds.
+    /// Returns the longest round-trip time minus the median, in microseconds.
     pub fn jitter_us(&self) -> u64 {
         self.longest_us.saturating_sub(self.median_us)
     }
 
-    /// One way, at worst, in milliseconds.
+    /// Estimates the worst one-way latency, in milliseconds.
     fn hop_ms(&self) -> f64 {
         (self.longest_us as f64 / 2.0 + self.jitter_us() as f64 / 2.0) / 1000.0
     }
@@ -93,25 +93,25 @@ impl fmt::Display for LinkMeasure {
 /// Corosync's timings.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub struct Timing {
-    /// Without the token for so long, a host begins a new ring, in milliseconds.
+    /// The token timeout, after which a host starts forming a new ring, in milliseconds.
     pub token_ms: u64,
-    /// How long it waits for the others to agree, in milliseconds.
+    /// The timeout for consensus on the new ring, in milliseconds.
     pub consensus_ms: u64,
-    /// How often a token is sent again.
+    /// The number of token retransmits before the token counts as lost.
     pub retransmits: u64,
-    /// Between two pings of a link, in milliseconds.
+    /// The interval of knet's pings on a link, in milliseconds.
     pub ping_interval_ms: u64,
-    /// Without an answer for so long, a link is down, in milliseconds: well before the token is lost, so that the other link
+    /// Time without a reply after which a link is down, in milliseconds. It is well below the token timeout, so that another link
     /// takes over in time.
     pub ping_timeout_ms: u64,
-    /// A lost host is noticed within this time, in milliseconds.
+    /// The time to detect a lost host, in milliseconds.
     pub detection_ms: u64,
-    /// What the token may need while all hosts live, in milliseconds.
+    /// The longest time that the token may need while all hosts are up, in milliseconds.
     pub needed_ms: u64,
 }
 
 impl Timing {
-    /// How many times the token timeout is what the token may need.
+    /// Returns the ratio of the token timeout to the time that the token may need.
     pub fn margin(&self) -> f64 {
         self.token_ms as f64 / self.needed_ms.max(1) as f64
     }
@@ -132,7 +132,7 @@ impl fmt::Display for Timing {
     }
 }
 
-/// The slowest hop, in milliseconds.
+/// Returns the one-way latency of the slowest hop, in milliseconds.
 fn hop_ms(measures: &[LinkMeasure]) -> f64 {
     let worst = measures.iter().filter(|measure| measure.echoes > 0).map(LinkMeasure::hop_ms);
     worst
@@ -140,22 +140,23 @@ fn hop_ms(measures: &[LinkMeasure]) -> f64 {
         .unwrap_or(HOP_MS_UNMEASURED)
 }
 
-/// What the token may need while all hosts live, in milliseconds.
+/// Returns the longest time that the token may need while all hosts are up, in milliseconds.
 fn needed_ms(hosts: usize, hop_ms: f64) -> u64 {
     let rounds = ROUNDS * hosts.max(2) as f64 * hop_ms;
     let resent = *RETRANSMITS.start() as f64 * (2.0 * hop_ms + RETRANSMIT_MS_MINIMUM);
     (PAUSE_MS as f64 + rounds).max(resent).ceil() as u64
 }
 
-/// The shortest time of detection that is safe with these links, in milliseconds.
+/// Returns the shortest detection time that is safe with these links, in milliseconds.
 pub fn shortest_detection_ms(hosts: usize, measures: &[LinkMeasure]) -> u64 {
     (needed_ms(hosts, hop_ms(measures)) as f64 * 2.2).ceil() as u64 + OVERHEAD_MS
 }
 
-/// The timings for a wanted time of detection.
+/// Computes the timings for a detection time.
 ///
 /// # Errors
-/// When the links do not allow it.
+///
+/// The time is too short for these links, or above the maximum.
 pub fn propose(detection_ms: u64, hosts: usize, measures: &[LinkMeasure]) -> Result<Timing, SetupError> {
     let shortest = shortest_detection_ms(hosts, measures);
     if detection_ms < shortest || detection_ms > DETECTION_MS_MAXIMUM {
@@ -215,8 +216,8 @@ pub fn apply(timing: &Timing, conf: &mut CorosyncConf) {
     }
 }
 
-/// The time within which a configuration notices a lost host, in milliseconds, with Corosync's defaults for what it does not
-/// say; of a corosync.conf that somebody else wrote too.
+/// Returns the detection time of any corosync.conf, also one that Hafen did not write, in milliseconds. Missing options take
+/// Corosync's defaults.
 pub fn detection_ms_of(conf: &CorosyncConf) -> u64 {
     let number = |key: &str| conf.value("totem", key).and_then(|text| text.parse::<u64>().ok());
     let hosts = conf.nodes().len() as u64;

@@ -1,7 +1,7 @@
-//! Tokens that let one host join: short-lived, for one use, and with the fingerprint by which the joiner knows the cluster.
+//! Join tokens: short-lived, valid for one host, and with the CA fingerprint by which the joining host verifies the cluster.
 //!
-//! The host that made a token keeps only the SHA-256 of its secret. A token belongs to the first host that uses it well: that
-//! host may ask again (it was interrupted, say), and no other.
+//! The issuer stores only the SHA-256 of a token's secret. A token is bound to the first host that uses it successfully. Only
+//! that host may use it again, for example after an interruption.
 
 use std::fmt;
 use std::fs;
@@ -14,27 +14,27 @@ use serde::{Deserialize, Serialize};
 
 use crate::{SetupError, disk};
 
-/// How long a token is good for, unless something else is asked for (1 hour).
+/// Default lifetime of a token (one hour).
 pub const LIFETIME_SECONDS_DEFAULT: u64 = 3600;
-/// No token lives longer (a week).
+/// Limit of a token's lifetime (one week).
 pub const LIFETIME_SECONDS_MAXIMUM: u64 = 7 * 24 * 3600;
-/// Tokens that a host keeps at a time.
+/// Limit of tokens that a host stores, including those that expired less than a day ago.
 pub const TOKENS_MAXIMUM: usize = 64;
 
 const PREFIX: &str = "hafen1-";
 const CHECK_BYTES: usize = 4;
 const BYTES: usize = 4 + 8 + 16 + 32 + CHECK_BYTES;
 
-/// A token, as it is printed and typed.
+/// A token, as the user copies it to the joining host.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Token {
-    /// The host that made it.
+    /// The issuer's node ID.
     pub issuer: u32,
-    /// When it ends, in seconds since the Unix epoch, by the issuer's clock.
+    /// The expiry time, in seconds since the Unix epoch, by the issuer's clock.
     pub expires: u64,
-    /// What proves that one was given it.
+    /// The random secret that authenticates the joining host.
     pub secret: [u8; 16],
-    /// The SHA-256 of the certificate of the cluster's authority.
+    /// The SHA-256 of the cluster's CA certificate.
     pub fingerprint: [u8; 32],
 }
 
@@ -94,58 +94,58 @@ impl Token {
         bytes
     }
 
-    /// What the joiner sends, and by which the issuer finds it.
+    /// Returns the secret in hex. The joining host sends it, and the issuer finds the token by its digest.
     pub fn secret_hex(&self) -> String {
         self.secret.iter().map(|byte| format!("{byte:02x}")).collect()
     }
 }
 
-/// What the issuer keeps of a token.
+/// The issuer's record of a token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Record {
     expires: u64,
-    /// The SHA-256 of the key of the host that uses it.
+    /// The SHA-256 of the `certificate_request` of the host that the token is bound to.
     key_digest: Option<String>,
     /// That host's name.
     used_by: Option<String>,
-    /// The number that was given to it.
+    /// The node ID assigned to that host.
     id: Option<u32>,
-    /// It is in the cluster's configuration now.
+    /// Whether that host was added to the cluster's configuration, or removed before its join completed.
     done: bool,
-    /// It admits no host.
+    /// Whether the token admits only a remote node.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     remote_only: bool,
 }
 
-/// The tokens of this host, one file each.
+/// The tokens that this host has issued, one file each.
 #[derive(Debug, Clone)]
 pub struct TokenStore {
     folder: PathBuf,
 }
 
-/// A token that was used well.
+/// A token that has passed validation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Admission {
-    /// The number that this host was given before, where it asks again.
+    /// The node ID that was assigned earlier, if the host is retrying.
     pub id: Option<u32>,
-    /// Whether it was in the cluster's configuration already.
+    /// Whether the host was already added to the cluster's configuration, or removed before its join completed.
     pub done: bool,
-    /// Whether it admits only a remote node, which gets no key of the cluster.
+    /// Whether the token admits only a remote node, which gets none of the cluster's keys.
     pub remote_only: bool,
     digest: String,
 }
 
 impl TokenStore {
-    /// The tokens in this folder.
     pub fn new(folder: impl Into<PathBuf>) -> Self {
         Self { folder: folder.into() }
     }
 
-    /// Makes a token.
+    /// Issues a token.
     ///
     /// # Errors
-    /// When it cannot be kept, or too many are kept already.
+    ///
+    /// The token cannot be stored, or the limit is reached.
     pub fn create(
         &self,
         issuer: u32,
@@ -175,10 +175,11 @@ impl TokenStore {
         Ok(token)
     }
 
-    /// Looks whether a host may join with this secret.
+    /// Checks whether a host may join with this secret.
     ///
     /// # Errors
-    /// When the token is unknown, has ended, or belongs to another host.
+    ///
+    /// The token is unknown, has expired, or is bound to another host.
     pub fn admit(
         &self,
         secret_hex: &str,
@@ -210,10 +211,7 @@ impl TokenStore {
         Ok(Admission { id: record.id, done: record.done, remote_only: record.remote_only, digest })
     }
 
-    /// Gives a token to the host that uses it. From now on no other host can.
-    ///
-    /// # Errors
-    /// When that cannot be written.
+    /// Binds a token to a host, so that no other host can use it.
     pub fn bind(
         &self,
         admission: &Admission,
@@ -228,26 +226,17 @@ impl TokenStore {
         })
     }
 
-    /// From now on the token of this secret admits no host.
-    ///
-    /// # Errors
-    /// When that cannot be written.
+    /// Restricts the token with this secret to remote nodes.
     pub fn limit_to_remote(&self, secret_hex: &str) -> Result<(), SetupError> {
         self.update(&disk::sha256_hex(secret_hex.as_bytes()), |record| record.remote_only = true)
     }
 
-    /// Notes that the host is in the cluster's configuration.
-    ///
-    /// # Errors
-    /// When that cannot be written.
+    /// Records that the host was added to the cluster's configuration.
     pub fn finish(&self, admission: &Admission) -> Result<(), SetupError> {
         self.update(&admission.digest, |record| record.done = true)
     }
 
-    /// These hosts were taken out of the cluster: their tokens are over, however far their joining had come.
-    ///
-    /// # Errors
-    /// When that cannot be written.
+    /// Invalidates the tokens of removed hosts, however far their join had progressed.
     pub fn end(&self, names: &[String]) -> Result<(), SetupError> {
         for path in self.entries()? {
             let digest = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
@@ -267,7 +256,7 @@ impl TokenStore {
         self.write(digest, &record)
     }
 
-    /// Forgets tokens that ended a day ago; until then one is told so.
+    /// Deletes tokens that expired more than a day ago. Until then they are kept, so that the error can report the expiry.
     fn clean(&self, now: u64) -> Result<(), SetupError> {
         for path in self.entries()? {
             let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();

@@ -1,4 +1,4 @@
-//! `hafen quorum tune`: timings from what the links really do, on all hosts.
+//! `hafen quorum tune`: derives Corosync's timings from measured link latencies, and applies them on all hosts.
 
 use std::collections::BTreeSet;
 
@@ -7,23 +7,25 @@ use crate::host::Host;
 use crate::timing::{self, LinkMeasure, Timing};
 use crate::{SetupError, change, measure, running};
 
-/// What was measured, and what would follow.
+/// The measurements, and the timings derived from them.
 #[derive(Debug)]
 pub struct Proposal {
-    /// Every link, from every host.
+    /// The measurement of every link, from every host.
     pub measures: Vec<LinkMeasure>,
-    /// Within how many milliseconds a lost host is noticed today.
+    /// The detection time of the current configuration, in milliseconds.
     pub detection_ms_now: u64,
-    /// The timings that fit, or why none do.
+    /// The proposed timings, or an error if the detection time is not achievable.
     pub timing: Result<Timing, SetupError>,
-    /// Whether they are those that are in place.
+    /// Whether corosync.conf already has these timings.
     pub in_place: bool,
 }
 
-/// Measures all links and proposes timings for the wanted time of detection; none: what is in place, or the default.
+/// Measures all links, and proposes timings for a detection time. `None` selects the default, or the shortest safe time if that
+/// is longer.
 ///
 /// # Errors
-/// When this host is in no cluster.
+///
+/// This host is not in a cluster.
 pub fn propose(host: &Host, detection_ms: Option<u64>, echoes: u32) -> Result<Proposal, SetupError> {
     let conf = host.corosync_conf()?;
     let mut here = conf.clone();
@@ -45,10 +47,11 @@ pub fn propose(host: &Host, detection_ms: Option<u64>, echoes: u32) -> Result<Pr
     Ok(Proposal { measures, detection_ms_now: now, timing, in_place })
 }
 
-/// Puts timings in place on all hosts, without a restart.
+/// Applies timings on all hosts, without a restart.
 ///
 /// # Errors
-/// When a host does not answer, or Corosync does not take them.
+///
+/// A host does not answer, or Corosync rejects them.
 pub fn apply(host: &Host, timing: &Timing) -> Result<(), SetupError> {
     let _lock = host.lock()?;
     change::change(host, &BTreeSet::new(), |conf: &mut CorosyncConf| {

@@ -12,13 +12,12 @@ const ISCSI_PORT: u16 = 3260;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Cidr {
-    /// The address.
     pub address: IpAddr,
-    /// In bits.
+    /// The prefix length, in bits.
     pub prefix: u8,
 }
 
-/// The bits of an address, from the left.
+/// Returns the bits of an address, left-aligned in 128 bits.
 fn bits(address: IpAddr) -> u128 {
     match address {
         IpAddr::V4(address) => u128::from(u32::from(address)) << 96,
@@ -27,18 +26,18 @@ fn bits(address: IpAddr) -> u128 {
 }
 
 impl Cidr {
-    /// Whether an address is in its network.
+    /// Whether an address is in this network.
     pub fn contains(self, other: IpAddr) -> bool {
         self.address.is_ipv4() == other.is_ipv4()
             && (bits(self.address) ^ bits(other)).leading_zeros() >= self.prefix.into()
     }
 
-    /// Whether its network has no other address.
+    /// Whether the network consists of this one address (/32 or /128).
     pub(crate) fn is_single(self) -> bool {
         self.prefix == if self.address.is_ipv4() { 32 } else { 128 }
     }
 
-    /// Whether it is the address of an IPv4 network itself, or its broadcast address.
+    /// Whether the address is the network address or the broadcast address of an IPv4 network.
     pub(crate) fn is_reserved(self) -> bool {
         let IpAddr::V4(address) = self.address else { return false };
         let mask = u32::MAX.checked_shr(self.prefix.into()).unwrap_or(0);
@@ -49,7 +48,7 @@ impl Cidr {
 impl FromStr for Cidr {
     type Err = String;
 
-    /// The prefix may be a netmask.
+    /// Parses `ADDRESS/PREFIX`. The prefix may be a netmask.
     fn from_str(text: &str) -> Result<Self, String> {
         let (address, prefix) = text.trim().split_once('/').unwrap_or((text.trim(), ""));
         let address: IpAddr = address.parse().map_err(|_| format!("'{address}' is not an IP address"))?;
@@ -86,12 +85,12 @@ impl fmt::Display for Cidr {
     }
 }
 
-/// Where an iSCSI target listens.
+/// The address and port on which an iSCSI target listens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Portal(pub SocketAddr);
 
 impl Portal {
-    /// Without the port, where that is the usual one.
+    /// Formats the portal, without the port if that is the default.
     pub(crate) fn short(self) -> String {
         if self.0.port() == ISCSI_PORT { self.0.ip().to_string() } else { self.to_string() }
     }
@@ -100,7 +99,7 @@ impl Portal {
 impl FromStr for Portal {
     type Err = String;
 
-    /// As `iscsiadm` prints it, too: with a comma and the portal group.
+    /// Parses an address with an optional port. Also accepts the form that `iscsiadm` prints, with a comma and the portal group.
     fn from_str(text: &str) -> Result<Self, String> {
         let plain = text.split(',').next().unwrap_or_default().trim();
         let bare =

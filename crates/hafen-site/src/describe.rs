@@ -1,4 +1,4 @@
-//! A site file for what the hosts have today.
+//! Generates a site file that describes the hosts' current setup.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -11,17 +11,17 @@ use crate::interfaces::bottom_up;
 use crate::table::is_word;
 use crate::{Cidr, Interface, Interfaces, Kind, Secrets, Site, network};
 
-/// What `hafen site init` writes.
+/// The output of `hafen site init`.
 #[derive(Debug, Clone, Default)]
 pub struct Description {
     /// The site file.
     pub text: String,
-    /// The password files that it names.
+    /// The passwords of the files that the site file names.
     pub secrets: Secrets,
 }
 
 fn quoted(text: impl ToString) -> String {
-    // TOML reads JSON's strings.
+    // A JSON string is also a valid TOML string.
     serde_json::Value::from(text.to_string()).to_string()
 }
 
@@ -29,7 +29,7 @@ fn key(name: &str) -> String {
     if is_word(name, "-_") { name.to_owned() } else { quoted(name) }
 }
 
-/// None for no values, and no brackets for one.
+/// Formats values as a TOML list, or as a plain string if there is one. Returns `None` if there are none.
 fn values<T: ToString>(all: impl IntoIterator<Item = T>) -> Option<String> {
     match &all.into_iter().map(quoted).collect::<Vec<_>>()[..] {
         [] => None,
@@ -38,7 +38,7 @@ fn values<T: ToString>(all: impl IntoIterator<Item = T>) -> Option<String> {
     }
 }
 
-/// The last part of an address, where that reads as a number, and what comes before it.
+/// Splits an address into its leading text and its last part, if that is a decimal number.
 fn last_number(address: IpAddr) -> Option<(String, i64)> {
     let text = address.to_string();
     let (before, last) = text.split_at(text.rfind(['.', ':'])? + 1);
@@ -53,7 +53,7 @@ fn pattern(cidr: Cidr, number: i64) -> String {
     }
 }
 
-/// `hosts` have answered, all of them.
+/// Generates a site file. `hosts` must hold the facts of all hosts.
 pub fn describe(hosts: &[Facts], cib: &Cib) -> Description {
     let mut hosts: Vec<&Facts> = hosts.iter().collect();
     hosts.sort_by_key(|facts| &facts.host);
@@ -75,7 +75,7 @@ pub fn describe(hosts: &[Facts], cib: &Cib) -> Description {
     found
 }
 
-/// What is configured, but for the cards that are gone and what is built on them.
+/// Returns a host's configured interfaces, except for missing cards and the interfaces built on them.
 fn interfaces(facts: &Facts) -> Interfaces {
     let mut all = network::configured(facts, &facts.files).interfaces;
     for name in bottom_up(&all).into_iter().cloned().collect::<Vec<_>>() {
@@ -187,7 +187,7 @@ fn networks(hosts: &[&Facts], numbers: &[i64]) -> String {
         .collect::<String>()
 }
 
-/// What one host has is wanted on all.
+/// Appends the storage sections. Storage that any host has is described for all hosts.
 fn storage(hosts: &[&Facts], cib: &Cib, found: &mut Description) {
     let mut sans: BTreeMap<&String, (BTreeSet<_>, Option<_>)> = BTreeMap::new();
     for facts in hosts {
@@ -215,7 +215,7 @@ fn storage(hosts: &[&Facts], cib: &Cib, found: &mut Description) {
             found.secrets.insert(path, password.clone());
         }
     }
-    // The hosts cannot tell these.
+    // The hosts do not report these options, so they come from the stored site file.
     let stored = Site::stored(cib).ok().flatten().unwrap_or_default();
     for (name, options) in &stored.devices {
         *text += &format!("\n[multipath.{}]\n", key(name));
@@ -224,7 +224,7 @@ fn storage(hosts: &[&Facts], cib: &Cib, found: &mut Description) {
     let (mut pools, mut done) = (String::new(), BTreeSet::new());
     for (wwid, disk) in hosts.iter().flat_map(|facts| &facts.disks) {
         let same: Vec<_> = hosts.iter().filter_map(|facts| facts.disks.get(wwid)).collect();
-        // A disk that one host has is its own, even with several paths.
+        // A disk that only one host has is local, even if it has several paths.
         if (same.len() < 2 || same.iter().all(|one| one.paths.len() < 2)) && disk.target.is_none()
             || !done.insert(wwid)
         {

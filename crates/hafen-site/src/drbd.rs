@@ -1,4 +1,8 @@
-//! DRBD: the file of a resource, its state as `drbdsetup` tells it, and what is wrong with it.
+//! Generates the configuration file of a DRBD resource, parses its state from `drbdsetup`, and describes its problems.
+//!
+//! A host that has lost its peer must not write while the peer's stale copy can still be promoted, or the copies diverge. Every
+//! resource therefore uses `fencing resource-and-stonith` with a `fence-peer` handler. A split brain is never resolved
+//! automatically: DRBD disconnects, and the user chooses the copy to keep.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -8,35 +12,35 @@ use serde::{Deserialize, Serialize};
 
 use crate::Space;
 
-/// Where the resources are defined.
+/// The folder of DRBD's resource files.
 pub const FOLDER: &str = "/etc/drbd.d";
 /// A resource listens on this port plus its minor number.
 const FIRST_PORT: u16 = 7788;
-/// The minor numbers below it are those of LUNs.
+/// The first minor number for pool volumes. The lower ones belong to the LUNs of a SAN.
 pub const FIRST_VOLUME_MINOR: u16 = 100;
-/// Has a host's actions after `fence-peer` and `split-brain`.
+/// The command that DRBD calls for `fence-peer` and `split-brain`.
 const HANDLER: &str = "/usr/sbin/hafen ocf drbd-handler";
 
 /// The option with the secret by which the two hosts authenticate each other.
 const SECRET_OPTION: &str = "shared-secret";
 
-/// The two hosts that keep the same data.
+/// The replication settings of two hosts that mirror their data.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mirror {
-    /// Where each host's DRBD listens.
+    /// The address on which each host's DRBD listens.
     pub addresses: BTreeMap<String, IpAddr>,
-    /// No sync is faster, in MiB a second. Without it, DRBD's own limit counts.
+    /// Limit of the sync rate, in MiB per second. With `None`, DRBD's own limit applies.
     pub sync_rate: Option<u64>,
 }
 
 impl Mirror {
-    /// The other host.
+    /// Returns the other host of the pair.
     pub fn peer(&self, host: &str) -> Option<&str> {
         self.addresses.keys().map(String::as_str).find(|one| *one != host)
     }
 }
 
-/// Who keeps a host with old data from using them.
+/// The `fence-peer` handler that keeps a host from using outdated data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Guard {
     /// DRBD's own scripts, for a promotable clone.
@@ -45,12 +49,13 @@ pub enum Guard {
     Hafen,
 }
 
-/// The file of a resource.
+/// Returns the path of a resource's file.
 pub fn path(name: &str) -> String {
     format!("{FOLDER}/hafen-{name}.res")
 }
 
-/// The secret in the file of a resource. It is set only when the resource is created, since a change would disconnect the hosts.
+/// Returns the secret in a resource's file. It is set only when the resource is created, since a change would disconnect the
+/// hosts.
 pub fn secret_in(text: &str) -> Option<&str> {
     text.lines()
         .find_map(|line| line.trim().strip_prefix(SECRET_OPTION)?.split('"').nth(1))
@@ -85,7 +90,7 @@ pub fn resource(
     let login = secret
         .map(|secret| format!("        cram-hmac-alg sha256;\n        {SECRET_OPTION} \"{secret}\";\n"))
         .unwrap_or_default();
-    // A split brain disconnects, which is DRBD's default.
+    // No split-brain policy is set, so DRBD's default applies: it disconnects.
     let mut text = format!(
         "resource {name} {{\n    device minor {minor};\n    meta-disk internal;\n    net {{\n        protocol C;\n{login}{in_net}    }}\n    \
          disk {{\n{in_disk}        on-io-error detach;\n        c-fill-target 1M;\n{rate}    }}\n    \
@@ -104,11 +109,11 @@ pub fn resource(
     text + "}\n"
 }
 
-/// One host's copy of a resource. The words are DRBD's.
+/// The state of one host's copy of a resource, in DRBD's terms.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Replica {
-    /// Of its device.
+    /// The minor number of the device.
     pub minor: u16,
     /// `Primary` or `Secondary`.
     pub role: String,
@@ -122,19 +127,19 @@ pub struct Replica {
     pub peer_disk: String,
     /// `Established`, `SyncTarget`, `SyncSource` and so on.
     pub replication: String,
-    /// Of its device, in KiB.
+    /// The size of the device.
     pub size_kib: u64,
-    /// What a sync has left to do.
+    /// The amount that remains to be synced.
     pub out_of_sync_kib: u64,
-    /// How fast that shrinks, in KiB a second.
+    /// The current sync rate, in KiB per second.
     pub rate_kib: u64,
-    /// It has never had data.
+    /// Whether this copy has never held data.
     pub is_new: bool,
-    /// DRBD has found that both copies were changed apart.
+    /// Whether DRBD has detected a split brain.
     pub is_split: bool,
 }
 
-/// From `drbdsetup events2 --now --statistics all`, by resource.
+/// Parses the output of `drbdsetup events2 --now --statistics all`, by resource.
 pub fn replicas(text: &str) -> BTreeMap<String, Replica> {
     let mut all = BTreeMap::<String, Replica>::new();
     for line in text.lines() {
@@ -163,29 +168,30 @@ pub fn replicas(text: &str) -> BTreeMap<String, Replica> {
 }
 
 impl Replica {
-    /// Whether it reaches the other copy.
+    /// Whether this copy is connected to its peer.
     pub fn is_connected(&self) -> bool {
         self.connection == "Connected"
     }
 
-    /// Whether both copies have the same data now.
+    /// Whether both copies are connected and up to date.
     pub fn is_in_step(&self) -> bool {
         self.is_connected() && self.disk == "UpToDate" && self.peer_disk == "UpToDate"
     }
 
-    /// Whether its VM can migrate, as the source or the target sees it. A VM may leave a failed disk, but not go to one.
+    /// Whether the VM can migrate, as seen from the source or the target. A VM may leave a host with a failed disk, but not move
+    /// to one.
     pub fn allows_migration(&self, is_source: bool) -> bool {
         let (source, target) =
             if is_source { (&self.disk, &self.peer_disk) } else { (&self.peer_disk, &self.disk) };
         self.is_connected() && target == "UpToDate" && ["UpToDate", "Diskless"].contains(&source.as_str())
     }
 
-    /// Whether it has the current data, or reaches them.
+    /// Whether this copy is up to date, or connected to a peer that is.
     pub fn has_data(&self) -> bool {
         self.disk == "UpToDate" || self.is_connected() && self.peer_disk == "UpToDate"
     }
 
-    /// Whether it gets the other copy's data.
+    /// Whether this copy is the target of a sync.
     pub fn is_catching_up(&self) -> bool {
         ["SyncTarget", "PausedSyncT"].contains(&self.replication.as_str())
     }
@@ -206,7 +212,8 @@ impl Replica {
         )
     }
 
-    /// What is wrong with it on a host, and what to do. What changes by the second is in the second part, which makes no event.
+    /// Returns this copy's problem and a hint, or `None` if it has none. Details that change every second are in the hint, so
+    /// that they cause no new event.
     pub fn trouble(&self, name: &str, host: &str, peer: &str) -> Option<(String, String)> {
         let keep = |kept: &str| format!("`hafen storage resolve {name} --keep {kept}`");
         Some(match self.disk.as_str() {
@@ -214,7 +221,7 @@ impl Replica {
                 format!("split brain: the two copies of {name} were changed apart, and are not replicated"),
                 format!("Find out which one is right, then run {}", keep("HOST")),
             ),
-            // So it is for a moment at each start.
+            // Every start passes through this state briefly.
             "Diskless"
                 if self.role == "Secondary" && ["", "StandAlone"].contains(&self.connection.as_str()) =>
             {

@@ -1,4 +1,4 @@
-//! What a host has, and how the output of its tools is read.
+//! The facts that a host reports about its network and storage, and parsers for the output of its tools.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -9,85 +9,80 @@ use serde_json::Value;
 use crate::drbd::Replica;
 use crate::{Cidr, Portal};
 
-/// Who configures a host's network.
+/// The service that configures a host's network.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Manager {
-    /// ifupdown.
     Ifupdown,
-    /// systemd-networkd.
     Networkd,
-    /// NetworkManager, netplan, or nobody.
+    /// NetworkManager, netplan, or none.
     #[default]
     Other,
 }
 
-/// Texts by their absolute paths.
+/// File contents by absolute path.
 pub type Files = BTreeMap<String, String>;
 
-/// It rises when the same site file leads to other work. The host that asks and the host that works must come to the same plan, so they
-/// use the lower of their levels.
+/// The version of the planning rules. It rises whenever the same site file leads to different steps. The requesting host and the
+/// executing host must compute the same plan, so they use the lower of their levels.
 pub const LEVEL: u32 = 1;
 
-/// What a host has. Fields that are added have defaults.
+/// The current state of a host's network and storage. New fields need defaults.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Facts {
-    /// Its name.
     pub host: String,
-    /// The [`LEVEL`] at which its work is planned.
+    /// The [`LEVEL`] at which the host's work is planned.
     pub level: u32,
-    /// Its address on each link of the cluster.
+    /// The host's address on each cluster link.
     pub cluster: Vec<IpAddr>,
-    /// Who configures its network.
     pub manager: Manager,
-    /// The files of its network manager, of multipath and of LVM.
+    /// The configuration files of the network manager, multipath and LVM.
     pub files: Files,
-    /// The passwords that it has, by their files.
+    /// The passwords on the host, by the paths of their files.
     pub passwords: BTreeMap<String, String>,
-    /// Those of [`PACKAGES`] that it has.
+    /// The installed packages among [`PACKAGES`].
     pub packages: BTreeSet<String>,
-    /// Those of [`UNITS`] that start at boot.
+    /// The [`UNITS`] that start at boot.
     pub enabled: BTreeSet<String>,
-    /// Those of them that run.
+    /// The [`UNITS`] that are running.
     pub active: BTreeSet<String>,
-    /// Those of them that are installed, and not masked.
+    /// The [`UNITS`] that are installed and not masked.
     pub unmasked: BTreeSet<String>,
-    /// Its interfaces as they are now.
+    /// The current interfaces, by name.
     pub links: BTreeMap<String, Link>,
-    /// The links of the cluster that reach each other without a router.
+    /// Pairs of cluster interfaces that reach each other without a router.
     pub joined_links: Vec<(String, String)>,
-    /// Its name as an iSCSI initiator.
+    /// The iSCSI initiator name.
     pub initiator: Option<String>,
-    /// The iSCSI targets that it knows of.
+    /// The node records of open-iscsi.
     pub nodes: Vec<Node>,
-    /// Its iSCSI sessions, each with whether it works now.
+    /// The iSCSI sessions: target, portal, and whether the session currently works.
     pub sessions: Vec<(String, Portal, bool)>,
-    /// The targets that each portal offers, or why it does not tell.
+    /// The targets that discovery finds at each portal, or the error.
     pub portals: Vec<(Portal, Result<Vec<String>, String>)>,
-    /// Its SCSI disks, by WWID.
+    /// The SCSI disks, by WWID.
     pub disks: BTreeMap<String, Disk>,
-    /// Its volume groups.
+    /// The names of the volume groups.
     pub groups: BTreeSet<String>,
-    /// The DLM's lockspaces that it has joined.
+    /// The DLM lockspaces that the host has joined.
     pub lockspaces: BTreeSet<String>,
-    /// The file systems, by their mount points: type, source and options.
+    /// The mounted file systems, by mount point: type, source and options.
     pub mounts: BTreeMap<String, (String, String, String)>,
-    /// The folders of pools that it has, each with whether it is empty.
+    /// The pool folders that exist, each with whether it is empty.
     pub folders: BTreeMap<String, bool>,
-    /// The name of its cluster.
     pub cluster_name: String,
-    /// The major version of its kernel's DRBD; 0 where nobody looked.
+    /// The major version of the kernel's DRBD, or 0 if it was not checked.
     pub drbd_version: u32,
-    /// Its DRBD resources that are up.
+    /// The DRBD resources that are up.
     pub replicas: BTreeMap<String, Replica>,
-    /// The devices that the site file names for them, by their paths.
+    /// The backing devices that the site file names for DRBD, by path.
     pub backing: BTreeMap<String, Disk>,
-    /// The names of these devices that no reboot changes.
+    /// Names of the backing devices that are stable across reboots.
     pub stable_names: BTreeSet<String>,
 }
 
-/// Debian's packages, each with a file by which it is known.
+/// Debian packages, each with a file that shows that it is installed.
 pub const PACKAGES: [(&str, &str); 12] = [
     ("hafen-pacemaker", "/usr/sbin/cibadmin"),
     ("drbd-utils", "/sbin/drbdadm"),
@@ -103,7 +98,7 @@ pub const PACKAGES: [(&str, &str); 12] = [
     ("resource-agents", "/usr/lib/ocf/resource.d/heartbeat/Filesystem"),
 ];
 
-/// The services that matter here.
+/// The systemd services whose state the plan depends on.
 pub const UNITS: [&str; 11] = [
     "networking",
     "systemd-networkd",
@@ -118,40 +113,37 @@ pub const UNITS: [&str; 11] = [
     "drbd",
 ];
 
-/// An interface as the kernel has it.
+/// The kernel's current state of an interface.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Link {
     /// `bond`, `vlan`, `bridge`, `tun` and so on. Empty for a card.
     pub kind: String,
-    /// Whether it is switched on.
+    /// Whether the interface is administratively up.
     pub is_up: bool,
-    /// Whether it has a carrier.
     pub has_carrier: bool,
-    /// The bond or bridge that it is a port of.
+    /// The bond or bridge that the interface is a port of.
     pub master: Option<String>,
-    /// What a VLAN is on.
+    /// The interface that a VLAN is built on.
     pub parent: Option<String>,
-    /// Its MTU.
     pub mtu: u32,
-    /// Its MAC address.
     pub mac: String,
-    /// Its addresses, but for those that are leased or link-local.
+    /// The addresses that are neither leased nor IPv6 link-local.
     pub addresses: BTreeSet<Cidr>,
-    /// Its leased addresses.
+    /// The dynamically assigned addresses.
     pub leased: BTreeSet<Cidr>,
-    /// Its link-local IPv6 address.
+    /// The link-local IPv6 address.
     pub local: Option<IpAddr>,
-    /// The default gateways behind it.
+    /// The default gateways that are reached through this interface.
     pub gateways: BTreeSet<IpAddr>,
-    /// A bond's mode, a VLAN's id, or `stp` for a bridge with that.
+    /// A bond's mode, a VLAN's id, or `stp` for a bridge with STP enabled.
     pub setting: String,
-    /// It is a bond that does not watch its cables.
+    /// Whether this is a bond without link monitoring (MII or ARP).
     pub is_blind: bool,
 }
 
 impl Link {
-    /// Whether it has this address in any way.
+    /// Whether the interface has this address, static or leased.
     pub fn has(&self, address: IpAddr) -> bool {
         self.addresses.iter().chain(&self.leased).any(|cidr| cidr.address == address)
     }
@@ -160,9 +152,7 @@ impl Link {
 /// A node record of open-iscsi.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Node {
-    /// The target's name.
     pub target: String,
-    /// Where it is.
     pub portal: Portal,
     /// Whether the host logs in at boot.
     pub is_automatic: bool,
@@ -174,32 +164,32 @@ pub struct Node {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Disk {
-    /// Its size.
+    /// The size, in MiB.
     pub mib: u64,
-    /// Its LUN number.
+    /// The LUN number.
     pub number: u64,
-    /// The iSCSI target that has it.
+    /// The iSCSI target that provides the disk.
     pub target: Option<String>,
     /// The kernel's name of each path, and whether it works.
     pub paths: BTreeMap<String, bool>,
-    /// The name of its multipath device.
+    /// The name of the multipath device.
     pub map: Option<String>,
-    /// Whether I/O waits without a limit while all paths are lost.
+    /// Whether I/O is queued indefinitely while all paths are down.
     pub queues: bool,
-    /// Whether something has it open.
+    /// Whether the disk is in use.
     pub is_open: bool,
-    /// What is on it. None where nobody looked.
+    /// The content, or `None` if it was not read.
     pub content: Option<Content>,
 }
 
 impl Disk {
-    /// How many paths work.
+    /// Returns the number of working paths.
     pub fn live_paths(&self) -> usize {
         self.paths.values().filter(|works| **works).count()
     }
 }
 
-/// What is on a disk.
+/// The content found on a disk.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Content {
@@ -209,11 +199,11 @@ pub enum Content {
     Group(String, bool),
     /// DRBD's metadata.
     Replica,
-    /// Something else, in words.
+    /// Other content, with a description.
     Other(String),
 }
 
-/// From `ip -j -d address show` and, for each family, `ip -j route show default`.
+/// Parses the output of `ip -j -d address show` and, for each address family, of `ip -j route show default`.
 pub fn links(addresses: &str, routes: &[String]) -> BTreeMap<String, Link> {
     let list = |text: &str| serde_json::from_str::<Vec<Value>>(text).unwrap_or_default();
     let text = |value: &Value| value.as_str().map(str::to_owned);
@@ -263,7 +253,7 @@ pub fn links(addresses: &str, routes: &[String]) -> BTreeMap<String, Link> {
     all
 }
 
-/// From the text of a node record.
+/// Parses the text of a node record.
 pub fn node(record: &str) -> Option<Node> {
     let values: BTreeMap<&str, &str> = record.lines().filter_map(|line| line.split_once(" = ")).collect();
     let value = |name: &str| values.get(name).map(|value| (*value).to_owned());
@@ -286,7 +276,7 @@ impl Facts {
         self.links.iter().find(|(_, link)| link.has(address)).map(|(name, _)| name)
     }
 
-    /// The cards below an interface, or itself. The taps of guests are none.
+    /// Returns the interfaces at the bottom of the stack below an interface, or the interface itself if nothing is below it.
     pub(crate) fn cards_of<'a>(&'a self, name: &'a String) -> BTreeSet<&'a String> {
         let mut found = BTreeSet::from([name]);
         for _ in 0..crate::interfaces::LAYERS_MAXIMUM {

@@ -1,4 +1,4 @@
-//! Changes of files, and the mark by which Hafen knows that somebody has edited one of its own.
+//! Changes of files, and the checksum header by which Hafen detects manual edits of its own files.
 
 use hafen_cib::secrets::MASK;
 use md5::{Digest, Md5};
@@ -12,7 +12,7 @@ pub(crate) fn checksum(text: &str) -> String {
     Md5::digest(text.as_bytes()).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-/// The text of one of Hafen's own files.
+/// Prepends the header with the checksum to the body of one of Hafen's own files.
 pub(crate) fn marked(body: &str) -> String {
     format!("{HEAD}{}\n{body}", checksum(body))
 }
@@ -24,20 +24,20 @@ fn is_untouched(text: &str) -> bool {
 /// A file that is written or removed.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct FileChange {
-    /// Its absolute path.
+    /// The absolute path.
     pub path: String,
-    /// What it holds now.
+    /// The current content. `None` if the file does not exist.
     pub before: Option<String>,
-    /// What it is to hold.
+    /// The new content. `None` removes the file.
     pub after: Option<String>,
-    /// Only root may read it, and it is never shown.
+    /// Whether only root may read the file, and its content is never shown.
     pub is_secret: bool,
-    /// Something that was written by hand would be lost.
+    /// Whether the change would discard manual edits.
     pub overwrites: bool,
 }
 
 impl FileChange {
-    /// Of a file of the administrator's; none if it stays as it is.
+    /// Returns the change of an administrator's file, or `None` if the content stays the same.
     pub(crate) fn of(files: &Files, path: &str, after: Option<String>) -> Option<Self> {
         let before = files.get(path).cloned();
         (before != after).then(|| Self {
@@ -49,7 +49,7 @@ impl FileChange {
         })
     }
 
-    /// The same of one of Hafen's own.
+    /// Like `of`, for one of Hafen's own files. Adds the header, and detects manual edits.
     pub(crate) fn of_own(files: &Files, path: &str, body: Option<&str>) -> Option<Self> {
         let overwrites = files.get(path).is_some_and(|text| !is_untouched(text));
         Self::of(files, path, body.map(marked)).map(|change| Self { overwrites, ..change })
@@ -60,12 +60,12 @@ impl FileChange {
         self.is_secret || self.after.as_deref().and_then(drbd::secret_in).is_some()
     }
 
-    /// What takes it back.
+    /// Returns the change that undoes this one.
     pub(crate) fn reversed(&self) -> Self {
         Self { before: self.after.clone(), after: self.before.clone(), overwrites: false, ..self.clone() }
     }
 
-    /// As a unified diff, without the mark.
+    /// Formats the change as a unified diff, without the header and without secrets.
     pub fn diff(&self) -> String {
         if self.is_secret {
             return String::new();
@@ -82,10 +82,10 @@ impl FileChange {
     }
 }
 
-/// Whether a name fits a pattern with `*` and `?`.
+/// Whether a name matches a pattern with `*` and `?`.
 pub(crate) fn fits(pattern: &str, name: &str) -> bool {
     let name: Vec<char> = name.chars().collect();
-    // Whether the pattern so far fits the first so many letters.
+    // `reached[n]` is true if the pattern so far matches the first `n` characters.
     let mut reached: Vec<bool> = (0..=name.len()).map(|length| length == 0).collect();
     for sign in pattern.chars() {
         let before = reached.clone();

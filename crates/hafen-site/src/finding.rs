@@ -1,26 +1,26 @@
-//! What is wrong in a site file or on a host.
+//! Errors and warnings about a site file or a host.
 
 use std::fmt;
 
 const FINDINGS_MAXIMUM: usize = 100;
 
-/// One thing that is wrong, with its fix.
+/// One problem, with a hint for fixing it.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 pub struct Finding {
-    /// Whether it keeps the site from being applied, or from working.
+    /// Whether the problem keeps the site from being applied or from working. Otherwise it is a warning.
     pub is_error: bool,
     /// The line of the site file.
     pub line: Option<usize>,
-    /// The hosts that it holds on.
+    /// The hosts that have the problem.
     pub hosts: Vec<String>,
-    /// What is wrong, without a full stop.
+    /// The problem, without a full stop.
     pub what: String,
-    /// What to do, without a full stop.
+    /// The hint, without a full stop.
     pub fix: String,
 }
 
 impl Finding {
-    /// Where and what, without the fix.
+    /// Formats the line, the hosts and the problem, without the hint.
     pub fn text(&self) -> String {
         let line = self.line.map(|line| format!("line {line}"));
         let place: Vec<String> = line.into_iter().chain(self.hosts.clone()).collect();
@@ -34,17 +34,17 @@ impl fmt::Display for Finding {
     }
 }
 
-/// Findings, of which those that differ only in their host are one.
+/// A list of findings. Findings that differ only in their host are merged.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Findings(pub Vec<Finding>);
 
 impl Findings {
-    /// `line` 0 and an empty `host` stand for none.
+    /// Adds an error. A `line` of 0 means no line, and an empty `host` means no host.
     pub fn error(&mut self, line: usize, host: &str, what: impl Into<String>, fix: impl Into<String>) {
         self.add(true, line, host, what.into(), fix.into());
     }
 
-    /// As [`Findings::error`].
+    /// Adds a warning. The arguments are those of [`Findings::error`].
     pub fn warning(&mut self, line: usize, host: &str, what: impl Into<String>, fix: impl Into<String>) {
         self.add(false, line, host, what.into(), fix.into());
     }
@@ -62,12 +62,11 @@ impl Findings {
         }
     }
 
-    /// Whether there are so many that more are not told.
+    /// Whether the limit of findings is reached. Further ones are dropped, except for the first error.
     pub(crate) fn is_full(&self) -> bool {
         self.0.len() >= FINDINGS_MAXIMUM
     }
 
-    /// Whether one of them is an error.
     pub fn has_errors(&self) -> bool {
         self.0.iter().any(|one| one.is_error)
     }
@@ -80,7 +79,7 @@ impl fmt::Display for Findings {
     }
 }
 
-/// Names in a sentence.
+/// Joins names with commas, or returns "none".
 pub(crate) fn listed<T: fmt::Display>(names: impl IntoIterator<Item = T>) -> String {
     let names: Vec<String> = names.into_iter().map(|name| name.to_string()).collect();
     if names.is_empty() { "none".to_owned() } else { names.join(", ") }

@@ -1,4 +1,4 @@
-//! What goes wrong by itself: cables, paths and full pools. And what works, but would not survive a failure.
+//! Health checks: failed cables and paths, full pools, and setups that work but would not survive a failure.
 
 use std::collections::BTreeMap;
 
@@ -9,30 +9,28 @@ use crate::facts::Facts;
 use crate::finding::listed;
 use crate::{Findings, Kind, Pool, Site, multipath, plan};
 
-/// How large a pool is.
+/// The size and free space of a pool.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Space {
-    /// All of it.
     pub size_mib: u64,
-    /// What is left for new disks.
+    /// The space that is left for new disks.
     pub free_mib: u64,
 }
 
 impl Space {
-    /// The attribute in which the coordinator tells the space of the pools, as JSON.
+    /// The attribute in which the coordinator publishes the space of the pools, as JSON.
     pub const ATTRIBUTE: &str = "#site-pools";
 
-    /// From the value of [`Space::ATTRIBUTE`].
+    /// Parses the value of [`Space::ATTRIBUTE`], by pool.
     pub fn all(value: &str) -> BTreeMap<String, Self> {
         serde_json::from_str(value).unwrap_or_default()
     }
 
-    /// How much of it is used.
     pub fn used_percent(self) -> u64 {
         (self.size_mib.saturating_sub(self.free_mib) * 100).checked_div(self.size_mib).unwrap_or(0)
     }
 
-    /// A size to one decimal.
+    /// Formats a size in MiB, GiB or TiB.
     pub fn words(mib: u64) -> String {
         match mib {
             ..1024 => format!("{mib} MiB"),
@@ -41,7 +39,7 @@ impl Space {
         }
     }
 
-    /// What to say if a pool is nearly full, and what to do.
+    /// Returns a warning and a hint if the pool is nearly full.
     pub fn warning(self, name: &str, pool: &Pool) -> Option<(String, String)> {
         let fix = "Delete disks or enlarge it. `hafen storage list` shows what is in it".to_owned();
         (self.used_percent() >= pool.warn_percent)
@@ -49,7 +47,8 @@ impl Space {
     }
 }
 
-/// The cables, paths and copies that a host lacks now, each with what to do. Of the facts, only links, sessions, disks and replicas count.
+/// Returns a host's failed links, paths and replicas, each with a hint. Of the facts, only links, sessions, disks and replicas
+/// matter.
 pub fn troubles(site: &Site, facts: &Facts) -> Vec<(String, String)> {
     let (mut all, host) = (Vec::new(), &facts.host);
     let interfaces = site.hosts.get(host).into_iter().flatten();
@@ -91,7 +90,7 @@ pub fn troubles(site: &Site, facts: &Facts) -> Vec<(String, String)> {
     all
 }
 
-/// All that is not as the site file says, and what would not survive a failure.
+/// Reports every difference from the site file, and every setup that would not survive a failure.
 pub fn check(site: &Site, hosts: &[Facts], cib: &Cib) -> Findings {
     let plan = plan(site, hosts, cib, &[]);
     let mut findings = plan.findings;
@@ -146,7 +145,7 @@ pub fn check(site: &Site, hosts: &[Facts], cib: &Cib) -> Findings {
     findings
 }
 
-/// Two links of the cluster that one failure would take.
+/// Warns of two cluster links that share a card or a switch, so that one failure would break both.
 fn shared_ways(facts: &Facts, findings: &mut Findings) {
     let used: Vec<&String> = facts.cluster.iter().filter_map(|address| facts.link_with(*address)).collect();
     for (one, other) in

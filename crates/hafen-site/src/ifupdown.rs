@@ -1,4 +1,4 @@
-//! `/etc/network/interfaces`: reading it, and moving interfaces from there into Hafen's own file.
+//! Parses `/etc/network/interfaces`, and moves interfaces from there into Hafen's own file.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -9,20 +9,20 @@ use crate::files::fits;
 use crate::interfaces::{Configured, MIIMON_MS, bond_mode, bottom_up, complete};
 use crate::{FileChange, Interface, Interfaces, Kind};
 
-/// The file that names all others.
+/// The main file, which includes all others.
 pub const MAIN: &str = "/etc/network/interfaces";
-/// Hafen's own.
+/// Hafen's own file.
 pub const OWN: &str = "/etc/network/interfaces.d/hafen";
 const EXTRA: &str = "ifupdown";
 const TAKEN: &str = "#hafen# ";
 
-/// A line with those that continue it.
+/// A logical line, including its continuation lines.
 struct Line {
-    /// Which lines of the file.
+    /// The range of physical lines, counted from 0.
     at: std::ops::Range<usize>,
     words: Vec<String>,
     text: String,
-    /// The interface whose stanza it is in.
+    /// The interface whose stanza contains the line.
     of: Option<String>,
 }
 
@@ -30,7 +30,7 @@ fn is_auto(word: &str) -> bool {
     word == "auto" || word.starts_with("allow-")
 }
 
-/// `eth0:1` is a further address of `eth0`.
+/// Strips an alias suffix: `eth0:1` is an additional address of `eth0`.
 fn base(name: &str) -> &str {
     name.split(':').next().unwrap_or(name)
 }
@@ -68,7 +68,7 @@ pub fn sources(path: &str, text: &str) -> Vec<String> {
     let patterns = lines(text).into_iter().flat_map(|line| {
         let all = match line.words[0].as_str() {
             "source" => line.words[1..].to_vec(),
-            // Only names without a dot count there.
+            // A trailing slash marks the pattern as a directory, in which only names without a dot are included.
             "source-directory" => {
                 line.words[1..].iter().map(|folder| format!("{}/", folder.trim_end_matches('/'))).collect()
             }
@@ -79,7 +79,7 @@ pub fn sources(path: &str, text: &str) -> Vec<String> {
     patterns.collect()
 }
 
-/// Whether one of [`sources`] means a file.
+/// Whether a pattern from [`sources`] matches a file.
 pub fn includes(pattern: &str, path: &str) -> bool {
     let ((folder, wanted), (own, name)) =
         (pattern.rsplit_once('/').unwrap_or_default(), path.rsplit_once('/').unwrap_or_default());
@@ -106,7 +106,7 @@ fn in_use(files: &Files) -> Vec<&String> {
     found
 }
 
-/// What the files say.
+/// Parses the interfaces that the files configure.
 pub fn read(files: &Files) -> Configured {
     let mut found = Configured::default();
     let (mut stanzas, mut at_boot) = (BTreeMap::<String, Vec<Line>>::new(), BTreeMap::new());
@@ -151,7 +151,7 @@ pub fn read(files: &Files) -> Configured {
         lines.iter().filter(|line| line.words[0] == "iface").map(|line| line.words[1].clone()).collect()
     };
     found.named = stanzas.iter().map(|(name, lines)| (name.clone(), names(lines))).collect();
-    // bridge-utils makes the VLAN that a port is named after.
+    // bridge-utils creates a VLAN for a port that is named like one.
     let ports: Vec<String> = found.interfaces.values().flat_map(|one| one.below.clone()).collect();
     for port in ports {
         found.interfaces.entry(port.clone()).or_insert_with(|| Stanzas::read(&port, &[]).one);
@@ -160,12 +160,12 @@ pub fn read(files: &Files) -> Configured {
     found
 }
 
-/// Where a line goes if an interface has several stanzas.
+/// The stanza that gets a passed-through line if an interface has several.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Place {
     First,
     Inet6,
-    /// It may need all addresses.
+    /// For commands, which may need all addresses to be set.
     Last,
 }
 
@@ -218,7 +218,7 @@ impl Stanzas {
         found
     }
 
-    /// None if the line is to be passed on.
+    /// Parses one option of a stanza. Returns `None` if the line must be passed through unchanged.
     fn option(&mut self, name: &str, key: &str, values: &[&str], netmask: Option<&String>) -> Option<()> {
         let one = &mut self.one;
         let ports = values.iter().filter(|port| **port != "none").map(|port| (*port).to_owned());
@@ -278,11 +278,12 @@ impl Stanzas {
     }
 }
 
-/// Lines that make up for what ifupdown and bridge-utils leave out.
+/// Returns lines that work around shortcomings of ifupdown and bridge-utils.
 fn additions(name: &str, one: &Interface, facts: &Facts) -> Vec<String> {
     // The method `dhcp` has no option `mtu`.
     let mtu = one.mtu.filter(|_| one.dhcp).map(|mtu| format!("post-up ip link set dev {name} mtu {mtu}"));
-    // A bridge gets a made-up MAC address, which DHCP servers and filtering switches do not know. One that exists keeps what it has.
+    // By default a bridge gets a generated MAC address, which DHCP servers and filtering switches do not know, so use that of its
+    // first port. An existing bridge keeps its MAC address.
     let is_named = one.lines(EXTRA).iter().any(|line| line.replace('_', "-").starts_with("bridge-hw"));
     let has_mac_of = |port: &String| match facts.links.get(name) {
         None => one.dhcp || !one.addresses.is_empty(),
@@ -369,7 +370,7 @@ fn stanzas(name: &str, one: &Interface, facts: &Facts) -> String {
     text
 }
 
-/// A file in which these interfaces are comments.
+/// Returns a file's text with these interfaces commented out.
 fn without(text: &str, names: &BTreeSet<String>) -> String {
     let mut out: Vec<String> = text.split_inclusive('\n').map(str::to_owned).collect();
     for line in lines(text) {
@@ -386,7 +387,7 @@ fn without(text: &str, names: &BTreeSet<String>) -> String {
     out.concat()
 }
 
-/// What writes `wanted` to Hafen's file, and takes `taken` out of all others.
+/// Returns the changes that write `wanted` to Hafen's file, and comment `taken` out in all other files.
 pub(crate) fn changes(facts: &Facts, wanted: &Interfaces, taken: &BTreeSet<String>) -> Vec<FileChange> {
     let files = &facts.files;
     // ifenslave and bridge-utils bring their ports up.

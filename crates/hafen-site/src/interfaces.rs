@@ -8,9 +8,9 @@ use crate::Cidr;
 /// The kernel's modes of bonds, in the order of their numbers.
 pub(crate) const BOND_MODES: [&str; 7] =
     ["balance-rr", "active-backup", "balance-xor", "broadcast", "802.3ad", "balance-tlb", "balance-alb"];
-/// How often a bond looks at its cables, in milliseconds.
+/// Interval at which a bond checks the links of its ports, in milliseconds.
 pub(crate) const MIIMON_MS: &str = "100";
-/// So many interfaces can be stacked.
+/// Limit of the height of a stack of interfaces.
 pub(crate) const LAYERS_MAXIMUM: usize = 8;
 pub(crate) const MTU_DEFAULT: u32 = 1500;
 
@@ -20,7 +20,7 @@ pub(crate) fn bond_mode(word: &str) -> Option<&'static str> {
     BOND_MODES.into_iter().find(|mode| mode.eq_ignore_ascii_case(word)).or_else(numbered)
 }
 
-/// What an interface is.
+/// The kind of an interface.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum Kind {
     /// A network card.
@@ -32,13 +32,13 @@ pub enum Kind {
     Vlan(u16),
     /// A bridge.
     Bridge {
-        /// Whether it speaks the spanning tree protocol.
+        /// Whether the spanning tree protocol is enabled.
         stp: bool,
     },
 }
 
 impl Kind {
-    /// Its section in the site file, which is the kernel's word for it, too.
+    /// Returns the name of the kind's section in the site file. For bonds, VLANs and bridges it is also the kernel's name.
     pub fn word(&self) -> &'static str {
         match self {
             Self::Card => "card",
@@ -52,29 +52,28 @@ impl Kind {
 /// One interface of one host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Interface {
-    /// What it is.
     pub kind: Kind,
-    /// The ports of a bond or bridge, or what a VLAN is on.
+    /// The ports of a bond or bridge, or the interface that a VLAN is built on.
     pub below: BTreeSet<String>,
-    /// Its static addresses, the primary one first.
+    /// The static addresses, the primary one first.
     pub addresses: Vec<Cidr>,
     /// Whether it gets an IPv4 address by DHCP.
     pub dhcp: bool,
     /// Default gateways.
     pub gateways: BTreeSet<IpAddr>,
-    /// Its MTU, unless it would have the default anyway.
+    /// The MTU. `None` if the interface would have the default anyway.
     pub mtu: Option<u32>,
-    /// Lines that are passed on as they are, by `ifupdown`, `network` or `netdev`.
+    /// Lines that are passed through unchanged, by their key: `ifupdown`, `network` or `netdev`.
     pub extra: BTreeMap<&'static str, Vec<String>>,
 }
 
 impl Interface {
-    /// Those interfaces below it that can belong to no other.
+    /// Returns the ports of a bond or bridge. A VLAN has none, since it does not use the interface below it exclusively.
     pub(crate) fn ports(&self) -> impl Iterator<Item = &String> {
         self.below.iter().filter(|_| !matches!(self.kind, Kind::Vlan(_)))
     }
 
-    /// How it differs from what is wanted, as the end of a sentence.
+    /// Describes the first difference from `wanted`, as the end of a sentence.
     pub(crate) fn difference(&self, wanted: &Self) -> &'static str {
         match () {
             () if self.kind != wanted.kind => "is of another kind or mode",
@@ -103,7 +102,7 @@ impl Interface {
 /// Interfaces by name.
 pub type Interfaces = BTreeMap<String, Interface>;
 
-/// The names, each after those below it. What is in a circle, or higher than [`LAYERS_MAXIMUM`], is left out.
+/// Returns the names, each after those below it. Interfaces in a cycle, or stacked higher than [`LAYERS_MAXIMUM`], are left out.
 pub(crate) fn bottom_up(all: &Interfaces) -> Vec<&String> {
     let (mut order, mut left): (Vec<&String>, BTreeSet<&String>) = (Vec::new(), all.keys().collect());
     for _ in 0..LAYERS_MAXIMUM {
@@ -167,17 +166,17 @@ fn is_raised(all: &Interfaces, name: &String) -> bool {
     false
 }
 
-/// What a network manager's files say.
+/// The interfaces that a network manager's files configure.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Configured {
     /// All interfaces, with the cards that are only named as ports.
     pub interfaces: Interfaces,
-    /// The names by which ifupdown brings each up: its own, then its aliases.
+    /// The names by which ifupdown brings each interface up: its own, then its aliases.
     pub named: BTreeMap<String, BTreeSet<String>>,
-    /// Those in Hafen's own files.
+    /// The interfaces in Hafen's own files.
     pub own: BTreeSet<String>,
-    /// Those that stay down at boot.
+    /// The interfaces that stay down at boot.
     pub not_at_boot: BTreeSet<String>,
-    /// The bonds that do not notice a pulled cable.
+    /// The bonds without link monitoring, which do not notice a pulled cable.
     pub blind: BTreeSet<String>,
 }

@@ -1,4 +1,4 @@
-//! Logging a host in to the site's iSCSI targets.
+//! Plans a host's logins to the site's iSCSI targets.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use crate::finding::listed;
 use crate::plan::{Secrets, needs_package, needs_units};
 use crate::{FileChange, Findings, Iscsi, Portal, Run, Site, Step, Work};
 
-/// The targets of a SAN that a host knows of.
+/// Returns a SAN's configured target, or else the targets that the host has discovered or is logged in to at its portals.
 pub(crate) fn targets(san: &Iscsi, facts: &Facts) -> BTreeSet<String> {
     if let Some(target) = &san.target {
         return [target.clone()].into();
@@ -25,7 +25,7 @@ pub(crate) fn targets(san: &Iscsi, facts: &Facts) -> BTreeSet<String> {
     offered.chain(in_use).cloned().collect()
 }
 
-/// The user and password of a SAN. A host that lacks the file gets it.
+/// Returns a SAN's CHAP user and password. Adds a step that writes the password file if it is missing or differs on the host.
 pub(crate) fn password(
     site: &Site,
     name: &str,
@@ -60,7 +60,7 @@ pub(crate) fn password(
     Some((user.clone(), password.clone()))
 }
 
-/// `network_changes`: a portal may only answer after that.
+/// Plans the iSCSI stage. With `network_changes`, a portal may become reachable only after the network stage.
 pub(crate) fn work(
     site: &Site,
     facts: &Facts,
@@ -77,7 +77,7 @@ pub(crate) fn work(
         if chap.is_none() && san.chap.is_some() {
             continue;
         }
-        // The cluster logs in to its own SAN. At boot that would hold up the daemons which start it.
+        // The cluster itself logs in to its own SAN. A login at boot would delay the daemons that have to start that SAN.
         let is_own = site.own_san().is_some_and(|(own, _)| own == name);
         for portal in &san.portals {
             let offered = match offered(site, name, *portal, facts, network_changes) {
@@ -89,7 +89,7 @@ pub(crate) fn work(
                 }
                 Err((what, fix)) => {
                     let line = site.line("iscsi", name, "portals");
-                    // A path that is lost keeps nobody from other changes.
+                    // A configured path that is down is only a warning, so that it does not block other changes.
                     match facts
                         .nodes
                         .iter()
@@ -116,7 +116,8 @@ pub(crate) fn work(
     work
 }
 
-/// The targets to log in to at a portal. None while that cannot be known.
+/// Returns the targets to log in to at a portal, or `None` if they are known only after the network change. An error holds the
+/// problem and a hint.
 fn offered(
     site: &Site,
     name: &str,

@@ -1,7 +1,8 @@
 //! `pure`: the site file, which describes the hosts' networks and shared storage.
 //!
-//! [`Site::read`] understands it. Each host tells its [`Facts`], and [`plan()`] compares both: what is wrong, and the steps that each host
-//! would take. [`describe`] goes the other way, from facts to a site file. [`troubles`] judges what changes by itself: cables and paths.
+//! [`Site::read`] parses it. Each host reports its [`Facts`], and [`plan()`] compares the two to find the problems and each
+//! host's steps. [`describe`] does the reverse, and generates a site file from facts. [`troubles`] reports failures at run time,
+//! such as of cables and paths.
 
 mod address;
 mod describe;

@@ -5,10 +5,10 @@ use crate::{FileChange, Findings, Site, Work, drbd};
 
 /// The administrator's file.
 pub const CONF: &str = "/etc/lvm/lvm.conf";
-/// The end of the one line in it that Hafen owns.
+/// The comment at the end of the `global_filter` line that marks it as Hafen's.
 const OWN_LINE: &str = "# Written by `hafen site apply`";
 
-/// lvm.conf with `use_lvmlockd = 1`.
+/// Returns lvm.conf with `use_lvmlockd = 1`.
 fn with_lvmlockd(text: &str) -> String {
     let value = |line: &str| {
         Some(
@@ -30,8 +30,8 @@ fn with_lvmlockd(text: &str) -> String {
     lines.concat()
 }
 
-/// Patterns of the devices on which LVM would find the volume groups of guests. Once it has activated one, DRBD can neither attach nor
-/// demote. Volumes of LVM need none, since it does not scan them.
+/// Returns patterns for the devices on which LVM would find volume groups that belong to guests. Once LVM has activated one, DRBD
+/// can neither attach nor demote. Logical volumes need no pattern, since LVM does not scan them.
 fn guests_devices(site: &Site, facts: &Facts) -> Vec<String> {
     if site.san_hosts.contains(&facts.host) {
         let below = facts
@@ -48,7 +48,7 @@ fn guests_devices(site: &Site, facts: &Facts) -> Vec<String> {
     Vec::from_iter((has_pool && !has_others).then(|| "/dev/drbd[0-9][0-9][0-9]+".to_owned()))
 }
 
-/// lvm.conf with a filter against these devices. None if the administrator has set one.
+/// Returns lvm.conf with a filter that rejects these devices, or `None` if the administrator's own filter is in the way.
 fn with_filter(text: &str, devices: &[String]) -> Option<String> {
     let is_filter = |line: &&str| line.trim_start().starts_with("global_filter");
     let rejections: Vec<String> = devices.iter().map(|device| format!("\"r|^{device}$|\"")).collect();

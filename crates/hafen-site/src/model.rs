@@ -1,4 +1,4 @@
-//! What a site file says.
+//! The parsed contents of a site file.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -6,10 +6,10 @@ use std::net::IpAddr;
 use crate::drbd::Mirror;
 use crate::{Interfaces, Portal};
 
-/// A site file that was understood.
+/// A parsed and validated site file.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Site {
-    /// As it was written, with Unix line ends.
+    /// The original text, with Unix line ends.
     pub text: String,
     /// The interfaces of each host, with the cards that are only named as ports.
     pub hosts: BTreeMap<String, Interfaces>,
@@ -23,9 +23,9 @@ pub struct Site {
     pub luns: BTreeMap<String, Lun>,
     /// The options of multipath's `device` sections, `vendor` and `product` among them.
     pub devices: BTreeMap<String, Vec<(String, String)>>,
-    /// Where the disks of VMs live.
+    /// The storage pools for the disks of VMs.
     pub pools: BTreeMap<String, Pool>,
-    /// The password for the site's own SAN, if no host has one yet.
+    /// The password for the site's own SAN, used only if no host has one yet.
     pub(crate) new_password: Option<String>,
     /// The secret that DRBD gets for new LUNs. It is not stored with the site.
     pub new_drbd_secret: Option<String>,
@@ -36,48 +36,46 @@ pub struct Site {
 /// A SAN that all hosts log in to.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Iscsi {
-    /// One for each path.
+    /// The portals, one for each path.
     pub portals: Vec<Portal>,
-    /// None: all that discovery finds.
+    /// The target's name. `None` means all targets that discovery finds.
     pub target: Option<String>,
     /// For CHAP: the user, and the file with the password.
     pub chap: Option<(String, String)>,
-    /// The site file says `chap = false`.
+    /// Whether the site file sets `chap = false`.
     pub is_open: bool,
 }
 
 /// A disk that all hosts reach by several paths. It is found by its WWID, or by its number on a SAN.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Lun {
-    /// As `multipath -ll` shows it.
+    /// The WWID, as `multipath -ll` shows it.
     pub wwid: Option<String>,
     /// The name of an [`Iscsi`], and the LUN's number there.
     pub place: Option<(String, u64)>,
     /// How many paths each host must have.
     pub paths: usize,
-    /// Where the site's own hosts provide it.
+    /// Set if the site's own hosts provide the LUN.
     pub served: Option<Served>,
 }
 
 /// A LUN of the two hosts with the role `san`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Served {
-    /// The device that each has for it.
+    /// The backing device on each host.
     pub disks: BTreeMap<String, String>,
-    /// How they replicate it.
     pub mirror: Mirror,
 }
 
-/// A place for the disks of VMs.
+/// A storage pool for the disks of VMs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pool {
-    /// What it consists of.
     pub kind: PoolKind,
-    /// From this usage on, in percent, the status warns.
+    /// The usage at which the status begins to warn.
     pub warn_percent: u64,
 }
 
-/// What a pool consists of.
+/// The storage behind a pool.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PoolKind {
     /// A volume group with lvmlockd.
@@ -91,29 +89,27 @@ pub enum PoolKind {
     Ocfs2 {
         /// The name of its LUN.
         lun: String,
-        /// Where it is mounted.
+        /// The mount point.
         path: String,
     },
-    /// A volume for each disk on both of two hosts, which DRBD keeps the same.
+    /// A logical volume for each disk on each of two hosts, mirrored by DRBD.
     Drbd {
         /// The pool's own name.
         name: String,
-        /// The local volume group of both hosts.
+        /// The name of the local volume group on both hosts.
         group: String,
-        /// How they replicate.
         mirror: Mirror,
     },
     /// A folder that all hosts share.
     Directory {
-        /// The folder.
         path: String,
-        /// The NFS export that the cluster mounts there, and the options for that.
+        /// The NFS export that the cluster mounts there, and the mount options.
         nfs: Option<(String, String)>,
     },
 }
 
 impl Pool {
-    /// The folder in which its disks appear.
+    /// Returns the folder in which the pool's disks appear.
     pub fn folder(&self) -> String {
         match &self.kind {
             PoolKind::Lvm { group, .. } => format!("/dev/{group}"),
@@ -122,7 +118,7 @@ impl Pool {
         }
     }
 
-    /// Its `type` in the site file.
+    /// Returns the pool's `type` in the site file.
     pub fn word(&self) -> &'static str {
         match self.kind {
             PoolKind::Lvm { .. } => "lvm",
@@ -132,12 +128,12 @@ impl Pool {
         }
     }
 
-    /// Whether its disks are volumes and not files.
+    /// Whether the pool's disks are volumes rather than files.
     pub fn has_volumes(&self) -> bool {
         matches!(self.kind, PoolKind::Lvm { .. } | PoolKind::Drbd { .. })
     }
 
-    /// The name of its LUN, if it has one.
+    /// Returns the name of the pool's LUN, if it has one.
     pub fn lun(&self) -> Option<&String> {
         if let PoolKind::Lvm { lun, .. } | PoolKind::Ocfs2 { lun, .. } = &self.kind {
             Some(lun)
@@ -146,7 +142,7 @@ impl Pool {
         }
     }
 
-    /// Its shared volume group, if it has one.
+    /// Returns the pool's shared volume group, if it has one.
     pub fn group(&self) -> Option<&str> {
         if let PoolKind::Lvm { group, .. } = &self.kind { Some(group) } else { None }
     }
@@ -159,7 +155,7 @@ impl Site {
         paths.iter().find_map(|path| self.lines.get(path)).copied().unwrap_or(0)
     }
 
-    /// The same for an interface of a host. For a card without a section, the line that names it.
+    /// Like `line`, for an interface of a host. For a card without a section, returns the line that names it as a port.
     pub(crate) fn line_of(&self, host: &str, name: &str, key: &str) -> usize {
         let all = self.hosts.get(host).into_iter().flatten();
         let own =
@@ -175,7 +171,7 @@ impl Site {
         self.pools.values().any(|pool| pool.lun().is_some())
     }
 
-    /// The hosts that keep a DRBD resource: a LUN by its name, or a volume as `POOL.VOLUME`.
+    /// Returns the replication settings of a DRBD resource: a LUN by its name, or a volume as `POOL.VOLUME`.
     pub fn mirror(&self, resource: &str) -> Option<&Mirror> {
         match resource.split_once('.').and_then(|(pool, _)| self.pools.get(pool)).map(|pool| &pool.kind) {
             Some(PoolKind::Drbd { mirror, .. }) => Some(mirror),

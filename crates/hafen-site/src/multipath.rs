@@ -1,4 +1,4 @@
-//! One multipath device for each LUN, the same on all hosts.
+//! Plans one multipath device for each LUN, with the same name on all hosts.
 
 use std::collections::BTreeMap;
 
@@ -9,10 +9,10 @@ use crate::{FileChange, Findings, Site, Step, Work, iscsi};
 
 /// The administrator's file.
 pub const CONF: &str = "/etc/multipath.conf";
-/// Hafen's own.
+/// Hafen's own file.
 pub const OWN_FILE: &str = "/etc/multipath/conf.d/hafen.conf";
 
-/// The disks of a host that a LUN's section fits, by WWID.
+/// Returns the host's disks that match a LUN's section, with their WWIDs.
 pub(crate) fn found<'a>(site: &Site, name: &str, facts: &'a Facts) -> Vec<(&'a String, &'a Disk)> {
     let lun = &site.luns[name];
     let place = lun
@@ -29,7 +29,8 @@ pub(crate) fn found<'a>(site: &Site, name: &str, facts: &'a Facts) -> Vec<(&'a S
     facts.disks.iter().filter(is_it).collect()
 }
 
-/// A LUN's own section outranks `overrides`, and the built-in entries for vendors, which outrank `defaults`.
+/// Generates Hafen's multipath file. Options go into each LUN's own section, because that outranks `overrides` and the built-in
+/// entries for vendors, which outrank `defaults`.
 fn text(site: &Site, wwids: &BTreeMap<&String, &String>, level: u32) -> String {
     let block = |kind: &str, pairs: Vec<(&str, &str)>| {
         let lines: String = pairs.iter().map(|(key, value)| format!("        {key} \"{value}\"\n")).collect();
@@ -42,7 +43,7 @@ fn text(site: &Site, wwids: &BTreeMap<&String, &String>, level: u32) -> String {
     let maps = wwids.iter().map(|(name, wwid)| {
         block("multipath", vec![("wwid", wwid), ("alias", name), ("no_path_retry", "queue")])
     });
-    // Without this, I/O fails if multipathd restarts while the paths are away.
+    // Without this, I/O fails if multipathd restarts while all paths are down.
     let defaults = if wwids.is_empty() || level == 0 { "" } else { "    queue_without_daemon \"yes\"\n" };
     let sections = [
         ("defaults", defaults.to_owned()),
@@ -56,7 +57,7 @@ fn text(site: &Site, wwids: &BTreeMap<&String, &String>, level: u32) -> String {
         .collect()
 }
 
-/// `logs_in`: more LUNs and paths may appear before this stage.
+/// Plans the multipath stage. With `logs_in`, more LUNs and paths may appear before this stage runs.
 pub(crate) fn work(site: &Site, facts: &Facts, logs_in: bool, findings: &mut Findings) -> Work {
     let (mut work, host, mut wwids) = (Work::default(), &facts.host, BTreeMap::new());
     let first = site

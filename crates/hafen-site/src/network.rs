@@ -1,4 +1,4 @@
-//! From a host's network to that of the site file.
+//! Plans the steps that change a host's network to match the site file, and the steps that undo them.
 
 mod judge;
 
@@ -19,7 +19,7 @@ pub(crate) fn configured(facts: &Facts, files: &Files) -> Configured {
     }
 }
 
-/// How each of these interfaces differs from what the kernel has now.
+/// Returns each wanted interface that differs from the kernel's current state, with a description of the difference.
 pub fn unmet(wanted: &Interfaces, links: &BTreeMap<String, Link>) -> Vec<(String, String)> {
     let how = |name: &String, one: &Interface| {
         let Some(link) = links.get(name) else { return Some("is missing".to_owned()) };
@@ -63,7 +63,7 @@ fn applied(files: &Files, changes: &[FileChange]) -> Files {
     files
 }
 
-/// A manager's changes of its files: for the interfaces that are wanted, and those that are taken over.
+/// Computes the changes of a network manager's files, from the wanted interfaces and those that Hafen takes over.
 type Writer = fn(&Facts, &Interfaces, &BTreeSet<String>) -> Vec<FileChange>;
 
 struct Change<'a> {
@@ -111,7 +111,7 @@ pub(crate) fn work(site: &Site, facts: &Facts, findings: &mut Findings) -> Work 
             "a restart of systemd-networkd removes the addresses of the cluster's resources".to_owned(),
         );
     }
-    // Files that mean the same stay as the administrator wrote them.
+    // Files that are already equivalent stay as the administrator wrote them.
     if work.reasons.is_empty() && !files.iter().any(|file| file.overwrites) {
         files.clear();
     }
@@ -136,7 +136,7 @@ pub(crate) fn work(site: &Site, facts: &Facts, findings: &mut Findings) -> Work 
 }
 
 impl Change<'_> {
-    /// The interfaces whose configuration changes.
+    /// Returns the interfaces whose configuration changes, and adds the differences to `reasons`.
     fn compare(&self, taken: &BTreeSet<String>, reasons: &mut Vec<String>) -> BTreeSet<String> {
         let (old, mut changed) = (&self.old, BTreeSet::new());
         for name in taken {
@@ -159,7 +159,7 @@ impl Change<'_> {
         changed
     }
 
-    /// The lines in the administrator's files that the site file lacks, in words.
+    /// Describes the lines in the administrator's files that would be lost, because the site file lacks them.
     fn lost_lines(&self, taken: &BTreeSet<String>) -> Vec<String> {
         // A line may have moved to another interface.
         let kept: BTreeSet<&String> =
@@ -180,7 +180,7 @@ impl Change<'_> {
         .collect()
     }
 
-    /// The interfaces that go down, the lowest first.
+    /// Returns the interfaces that must be restarted, the lowest first.
     fn restarts(&self, mut names: BTreeSet<String>, reasons: &mut Vec<String>) -> Vec<String> {
         for (name, how) in unmet(self.wanted, &self.facts.links) {
             reasons.extend(names.insert(name.clone()).then(|| format!("{name} {how}")));
@@ -243,8 +243,8 @@ impl Change<'_> {
             .collect()
     }
 
-    /// Waits until systemd-networkd has set the old addresses, before the worker adds those that it remembers.
-    /// systemd-networkd 252 loops for good if somebody else adds an address that it is about to set.
+    /// Returns a step that waits until systemd-networkd has set the old addresses, before the worker adds those that it has
+    /// recorded. systemd-networkd 252 loops endlessly if another program adds an address that it is about to set.
     fn await_old_addresses(&self, names: &[String]) -> Option<Step> {
         let has_addresses =
             |name: &&String| self.old.interfaces.get(*name).is_some_and(|one| !one.addresses.is_empty());

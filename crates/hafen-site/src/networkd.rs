@@ -1,4 +1,4 @@
-//! The files of systemd-networkd: reading them, and replacing them by Hafen's own.
+//! Parses the files of systemd-networkd, and replaces them with Hafen's own.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,15 +7,16 @@ use crate::files::fits;
 use crate::interfaces::{Configured, MIIMON_MS, bond_mode, complete};
 use crate::{FileChange, Interface, Interfaces, Kind};
 
-/// Where its files are.
+/// The folder of systemd-networkd's files.
 pub const FOLDER: &str = "/etc/systemd/network";
-/// The first file that matches an interface counts, so Hafen's come first.
+/// The path prefix of Hafen's files. The first file that matches an interface wins, so these sort first.
 const OWN: &str = "/etc/systemd/network/00-hafen-";
-/// What Hafen sets, unless the site file has a line for it.
+/// Defaults that Hafen sets. A line in the site file overrides them.
 const NO_LOCAL: &str = "LinkLocalAddressing=no";
 const NOT_AWAITED: &str = "RequiredForOnline=no";
 const NO_CARRIER: &str = "ConfigureWithoutCarrier=yes";
-/// networkd removes the addresses that it has not set itself when it restarts, as in each upgrade of systemd.
+/// Without this line, networkd removes the addresses that it has not set itself whenever it restarts, as in each upgrade of
+/// systemd.
 const KEEP: &str = "KeepConfiguration=static";
 
 type Sections = Vec<(String, Vec<(String, String)>)>;
@@ -48,7 +49,7 @@ fn ending_in<'a>(files: &'a Files, suffix: &'a str) -> impl Iterator<Item = (&'a
         .map(|path| (path, sections(files, path)))
 }
 
-/// Passes on the lines that `take` has no use for, with their headings.
+/// Passes through the lines for which `take` returns `None`, with their section headings.
 fn read_into(
     one: &mut Interface,
     of: &'static str,
@@ -113,11 +114,11 @@ fn matches(all: &Sections, name: &str, facts: &Facts) -> bool {
     };
     let pairs: Vec<_> =
         all.iter().filter(|(section, _)| section == "Match").flat_map(|(_, pairs)| pairs).collect();
-    // Lines of one key add up to one list.
+    // Several lines with the same key form one list.
     !pairs.is_empty() && pairs.iter().all(|(key, _)| pairs.iter().any(|pair| pair.0 == *key && holds(pair)))
 }
 
-/// What the files say.
+/// Parses the interfaces that the files configure.
 pub fn read(facts: &Facts, files: &Files) -> Configured {
     let mut found = Configured::default();
     for (name, one, watches) in ending_in(files, ".netdev").filter_map(|(_, all)| device(&all)) {
@@ -209,7 +210,7 @@ fn network(name: &str, all: &Interfaces, level: u32) -> String {
     lines.extend(one.addresses.iter().map(|address| format!("Address={address}")));
     lines.extend(one.gateways.iter().map(|gateway| format!("Gateway={gateway}")));
     match (one.addresses.is_empty(), one.dhcp) {
-        // Corosync cannot start without its address.
+        // Set the address even without a carrier, because Corosync cannot start without it.
         (false, _) if level == 0 => lines.push(NO_CARRIER.to_owned()),
         (false, _) => lines.extend([NO_CARRIER, KEEP].map(str::to_owned)),
         (true, false) => lines.push(format!("{NO_LOCAL}\n[Link]\n{NOT_AWAITED}")),
@@ -227,7 +228,8 @@ pub(crate) fn begins_to_keep_addresses(file: &FileChange) -> bool {
         .is_some_and(|(before, after)| after.contains(KEEP) && !before.contains(KEEP))
 }
 
-/// What writes Hafen's files for `wanted`, and removes the other files that are only about `taken`.
+/// Returns the changes that write Hafen's files for `wanted`, and remove the other files that configure only interfaces in
+/// `taken`.
 pub(crate) fn changes(facts: &Facts, wanted: &Interfaces, taken: &BTreeSet<String>) -> Vec<FileChange> {
     let files = &facts.files;
     let mut own: BTreeMap<String, Option<String>> =

@@ -1,4 +1,4 @@
-//! The whole plan: each host's work in each stage, and what only all hosts together can tell.
+//! Builds the whole plan: each host's work in each stage, and the checks that compare hosts with each other.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,25 +9,25 @@ use crate::finding::listed;
 use crate::pools::{self, NewGroup};
 use crate::{Findings, Site, Stage, Step, Work, iscsi, multipath, network, san};
 
-/// Passwords by their files.
+/// Passwords by the paths of their files.
 pub type Secrets = BTreeMap<String, String>;
 
-/// What an apply would do.
+/// The changes that applying a site file would make.
 #[derive(Debug, Clone)]
 pub struct Plan {
-    /// What keeps it from being applied, and warnings.
+    /// Errors that block the apply, and warnings.
     pub findings: Findings,
-    /// The work of each host, by stage. Hosts that are as they should be have none.
+    /// The work of each host, by stage. Hosts that already match the site file have none.
     pub works: Vec<(Stage, String, Work)>,
-    /// The volume groups and file systems that the first host of VMs makes.
+    /// The volume groups and file systems to create, on the first host that runs VMs.
     pub groups: Vec<NewGroup>,
     /// The cluster's configuration afterwards, without the site file itself.
     pub cib: Cib,
-    /// The passwords that all hosts are to have.
+    /// The passwords that all hosts must have.
     pub secrets: Secrets,
 }
 
-/// Refuses a host without a package. Returns whether it has it.
+/// Adds an error if the host lacks a package. Returns whether it is installed.
 pub(crate) fn needs_package(facts: &Facts, package: &str, line: usize, findings: &mut Findings) -> bool {
     let has = facts.packages.contains(package);
     if !has {
@@ -41,7 +41,7 @@ pub(crate) fn needs_package(facts: &Facts, package: &str, line: usize, findings:
     has
 }
 
-/// Has services start at boot, and now if `now`, before the other steps.
+/// Adds steps that enable services, before the other steps. With `now`, they also start the services.
 pub(crate) fn needs_units(facts: &Facts, units: &[&str], now: bool, work: &mut Work) {
     for unit in units {
         if !facts.enabled.contains(*unit) {
@@ -56,14 +56,14 @@ pub(crate) fn needs_units(facts: &Facts, units: &[&str], now: bool, work: &mut W
     }
 }
 
-/// One host's work in each stage. It depends on no other host, so the host can plan it again.
+/// Plans one host's work in each stage. This needs no other host's facts, so the host can compute it again itself.
 pub fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut Findings) -> [Work; 6] {
     let (network, none) = (network::work(site, facts, findings), Work::default);
     if site.san_hosts.contains(&facts.host) {
         let [replication, sync] = san::work(site, facts, secrets, findings);
         return [network, replication, sync, none(), none(), pools::host_settings(site, facts, findings)];
     }
-    // A LUN that is new on the site's own SAN appears once that has it.
+    // A new LUN on the site's own SAN appears only after the SAN has begun to export it.
     let is_coming = site.served().any(|(name, ..)| multipath::found(site, name, facts).is_empty());
     let mut iscsi = iscsi::work(site, facts, secrets, !network.restarts.is_empty(), findings);
     if is_coming && iscsi.reasons.is_empty() {
@@ -75,7 +75,8 @@ pub fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut Findin
     [network, none(), none(), iscsi, multipath, pools::work(site, facts, findings)]
 }
 
-/// Compares a site with the hosts that answered, of which the one that asks comes first. `erase` names the LUNs whose content may be destroyed.
+/// Compares a site with the facts of the hosts that replied. The requesting host must come first. `erase` names the LUNs whose
+/// content may be destroyed.
 pub fn plan(site: &Site, hosts: &[Facts], cib: &Cib, erase: &[String]) -> Plan {
     let new = site.new_password.clone().map(|password| (san::PASSWORD_FILE.to_owned(), password));
     let known = hosts.iter().rev().flat_map(|facts| facts.passwords.clone());
@@ -121,7 +122,7 @@ pub fn plan(site: &Site, hosts: &[Facts], cib: &Cib, erase: &[String]) -> Plan {
             plan.groups = groups;
         }
     }
-    // The host that asks comes last: its user may be cut off.
+    // The requesting host comes last, because its user may lose the connection.
     plan.works.sort_by_key(|(stage, host, _)| (*stage, *host == hosts[0].host));
     compare(
         site,
@@ -160,7 +161,7 @@ pub fn plan(site: &Site, hosts: &[Facts], cib: &Cib, erase: &[String]) -> Plan {
     plan
 }
 
-/// The hosts by a value of theirs.
+/// Groups the hosts by a value from their facts.
 fn by<'a, T: Ord>(
     hosts: &'a [Facts],
     value: impl Fn(&'a Facts) -> Option<T>,
@@ -173,7 +174,7 @@ fn by<'a, T: Ord>(
     all
 }
 
-/// What must be the same on all hosts, and what must not.
+/// Checks that LUNs and multipath.conf are the same on all hosts, and that initiator names are unique.
 fn compare(site: &Site, hosts: &[Facts], findings: &mut Findings) {
     if let Some(san) = site.iscsi.keys().next() {
         for (name, same) in

@@ -1,4 +1,4 @@
-//! Pools: what each host needs for them, and their volume groups and file systems.
+//! Plans what each host needs for the pools, and the creation of their volume groups and file systems.
 
 mod resources;
 
@@ -19,12 +19,12 @@ use crate::{Findings, PoolKind, Site, Step, Work, lvm, multipath};
 const LOCK_UNITS: [&str; 3] = ["lvmlocks", "lvmlockd", "dlm"];
 /// File systems that several hosts can mount.
 const SHARED: [&str; 8] = ["nfs", "nfs4", "ocfs2", "gfs2", "ceph", "cifs", "fuse.glusterfs", "gpfs"];
-/// OCFS2 has a journal for each host. It gets at least so many, for hosts that join later.
+/// Minimum number of OCFS2 node slots. Each host needs one with its own journal, and spare ones are for hosts that join later.
 const SLOTS_MINIMUM: usize = 4;
 /// OCFS2's limit for the name of a cluster.
 const CLUSTER_LETTERS_MAXIMUM: usize = 16;
 
-/// Refuses a folder on which the cluster cannot mount `wanted`.
+/// Adds an error if the cluster cannot mount `wanted` on this folder.
 fn mount_point(path: &str, wanted: &str, facts: &Facts, line: usize, findings: &mut Findings) {
     match facts.mounts.get(path) {
         Some((_, source, _)) if source.trim_end_matches('/') != wanted.trim_end_matches('/') => {
@@ -124,7 +124,8 @@ pub(crate) fn work(site: &Site, facts: &Facts, findings: &mut Findings) -> Work 
     host_settings(site, facts, findings)
 }
 
-/// LVM's configuration, and the services that only the cluster may start. The hosts of a SAN need these, too.
+/// Plans LVM's configuration, and keeps systemd from starting the services that only the cluster may start. The hosts of a SAN
+/// need this too.
 pub(crate) fn host_settings(site: &Site, facts: &Facts, findings: &mut Findings) -> Work {
     let (mut work, host) = (Work::default(), &facts.host);
     lvm::work(site, facts, &mut work, findings);
@@ -134,7 +135,7 @@ pub(crate) fn host_settings(site: &Site, facts: &Facts, findings: &mut Findings)
             let what = "systemd has started the DLM, which then does not ask Hafen whether a host is fenced";
             findings.warning(0, host, what, "After the apply, reboot the hosts one after the other");
         }
-        // Where locks are held, the cluster takes the daemons over as they run.
+        // If locks are held, the daemons are not stopped. The cluster takes them over while they run.
         let now = if facts.lockspaces.is_empty() { " --now" } else { "" };
         let units: Vec<&str> = LOCK_UNITS.into_iter().filter(|unit| facts.enabled.contains(*unit)).collect();
         if !units.is_empty() {
@@ -159,7 +160,7 @@ pub(crate) fn host_settings(site: &Site, facts: &Facts, findings: &mut Findings)
     work
 }
 
-/// Whether a path is on NFS 3 with locks. Its server keeps those of a dead host until that has booted again.
+/// Whether a path is on NFS 3 with locking. The server keeps a dead host's locks until that host has booted again.
 pub fn has_lasting_locks(path: &str, mounts: &BTreeMap<String, (String, String, String)>) -> bool {
     mounts.iter().rfind(|(point, _)| Path::new(path).starts_with(point)).is_some_and(
         |(_, (_, _, options))| {
@@ -177,20 +178,20 @@ fn warn_of_lasting_locks(path: &str, facts: &Facts, line: usize, findings: &mut 
     }
 }
 
-/// A volume group or a file system that one host is to make.
+/// A volume group or file system that one host must create.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NewGroup {
-    /// Its pool.
     pub pool: String,
-    /// The host that makes it.
+    /// The host that creates it.
     pub host: String,
-    /// What is done, in words.
+    /// A description of the action, for the user.
     pub words: String,
     /// The commands.
     pub work: Work,
 }
 
-/// The volume groups and file systems that are missing, as one host sees its LUNs. `erase` names the LUNs whose content may be destroyed.
+/// Returns the volume groups and file systems that are missing on the LUNs, as one host sees them. `erase` names the LUNs whose
+/// content may be destroyed.
 pub fn new_groups(site: &Site, facts: &Facts, erase: &[String], findings: &mut Findings) -> Vec<NewGroup> {
     let mut all = Vec::new();
     for (name, pool) in &site.pools {

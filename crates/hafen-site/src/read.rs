@@ -1,4 +1,4 @@
-//! From TOML to a [`Site`], with every mistake and its line.
+//! Parses TOML into a [`Site`], and reports every mistake with its line.
 
 mod network;
 mod replication;
@@ -13,7 +13,7 @@ use crate::{Findings, Site};
 
 const SECTIONS: [&str; 9] = ["hosts", "card", "bond", "vlan", "bridge", "iscsi", "lun", "multipath", "pool"];
 const HOSTS_MAXIMUM: usize = 32;
-/// A site file has at most so many sections.
+/// Limit of sections in a site file.
 const SECTIONS_MAXIMUM: usize = 1024;
 
 /// A section such as `[bond.bond0]`.
@@ -132,7 +132,7 @@ fn sections<'a>(lines: &Lines, root: &'a toml_edit::Table, findings: &mut Findin
     all
 }
 
-/// The number of each host. Those with the role `san` are added to `san`.
+/// Parses `[hosts]`, and returns the number of each host. Hosts with the role `san` are added to `san`.
 fn hosts(
     lines: &Lines,
     root: &toml_edit::Table,
@@ -154,7 +154,7 @@ fn hosts(
     let mut section = Section { lines, table, title: "[hosts]".to_owned(), line, host: None, findings };
     let mut numbers = BTreeMap::new();
     for (host, item) in table.iter() {
-        // The name goes into files such as DRBD's.
+        // The name is written into configuration files, such as DRBD's.
         if !is_word(host, "-._") {
             section.wrong(
                 host,

@@ -1,4 +1,8 @@
-//! A SAN of two hosts: DRBD under each LUN, and in the cluster a promotable clone for each, with a group of the target and its addresses.
+//! A SAN of two hosts. Each LUN is a DRBD resource with a promotable clone, and one resource group holds the iSCSI target and its
+//! addresses.
+//!
+//! Preparing a disk and the first sync both destroy data. A disk with other content is therefore wiped only if the user names its
+//! LUN for erasing. The first sync is forced only from a copy that has never held data, to a peer that is `Inconsistent`.
 
 mod resources;
 
@@ -14,14 +18,15 @@ use crate::{FileChange, Findings, Iscsi, Served, Site, Step, Work, iscsi};
 
 /// The group of the target and its addresses. The ids of all other objects of the SAN begin with `san-`.
 pub const GROUP: &str = "san";
-/// The clone that logs the other hosts in.
+/// The clone that logs the other hosts in to the SAN.
 pub(crate) const INITIATOR: &str = "initiator-clone";
-/// Has the password that Hafen makes for a new SAN.
+/// The file with the password that Hafen generates for a new SAN.
 pub const PASSWORD_FILE: &str = "/etc/hafen/san-password";
 
 impl Site {
-    /// Gives its own SAN a user and a password, if it names none. A SAN that `stored` has without them stays open, since its initiators
-    /// would be locked out. `password` counts unless a host has one already. Returns whether the site has changed.
+    /// Gives the site's own SAN a CHAP user and password, if it has none. A SAN that `stored` has without them stays open, since
+    /// its initiators would be locked out. `password` is used unless a host has one already. Returns whether the site has
+    /// changed.
     pub fn protect_san(&mut self, stored: &Self, password: String) -> bool {
         let Some((name, _)) = self.own_san().filter(|(_, san)| san.chap.is_none() && !san.is_open) else {
             return false;
@@ -36,26 +41,27 @@ impl Site {
         document["iscsi"][name]["user"] = toml_edit::value("hafen");
         document["iscsi"][name]["password_file"] = toml_edit::value(PASSWORD_FILE);
         let Ok(site) = Self::read(document.to_string().as_bytes()) else { return false };
-        // Findings name the lines of the file that the user has.
+        // Keep the old line numbers, so that findings refer to the user's file.
         *self = Self { lines: std::mem::take(&mut self.lines), new_password: Some(password), ..site };
         true
     }
 
-    /// The LUNs that its own hosts provide: name, number, and what they consist of.
+    /// Returns the LUNs that the site's own hosts provide, each with its name, number and settings.
     pub fn served(&self) -> impl Iterator<Item = (&String, u16, &Served)> + Clone {
         self.luns.iter().filter_map(|(name, lun)| {
             Some((name, u16::try_from(lun.place.as_ref()?.1).ok()?, lun.served.as_ref()?))
         })
     }
 
-    /// The `[iscsi]` section that they belong to.
+    /// Returns the `[iscsi]` section of the site's own SAN, with its name.
     pub(crate) fn own_san(&self) -> Option<(&String, &Iscsi)> {
         let lun = self.luns.values().find(|lun| lun.served.is_some())?;
         self.iscsi.get_key_value(&lun.place.as_ref()?.0)
     }
 }
 
-/// The DRBD secret of each LUN, by the path of its file. A LUN gets one only if both hosts have answered, and neither has it yet.
+/// Returns the DRBD secret of each LUN, by the path of its file. A LUN gets a new secret only if both hosts have replied, and
+/// neither has that LUN yet.
 pub(crate) fn replication_secrets(site: &Site, hosts: &[Facts]) -> Secrets {
     let servers: Vec<&Facts> = hosts.iter().filter(|facts| site.san_hosts.contains(&facts.host)).collect();
     let secret = |name: &str| {
@@ -70,7 +76,7 @@ pub(crate) fn replication_secrets(site: &Site, hosts: &[Facts]) -> Secrets {
     site.served().filter_map(|(name, ..)| secret(name)).collect()
 }
 
-/// A SAN host's work: its DRBD resources, and then their first sync.
+/// Plans a SAN host's work in two stages: its DRBD resources, and then their first sync.
 pub(crate) fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut Findings) -> [Work; 2] {
     let (mut work, mut seed, host) = (Work::default(), Work::default(), &facts.host);
     let Some((san_name, san)) = site.own_san() else { return [work, seed] };
@@ -178,7 +184,7 @@ pub(crate) fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut
                 }
             },
         }
-        // Copies that never had data on either side: nothing can be lost.
+        // The first host starts the first sync if its own copy has never held data, and the peer's is `Inconsistent`.
         match replica.filter(|one| one.is_new) {
             Some(one) if !one.is_connected() && site.san_hosts.first() == Some(host) => {
                 seed.reasons.push(format!("{name} does not reach its other copy yet"));
@@ -197,7 +203,7 @@ pub(crate) fn work(site: &Site, facts: &Facts, secrets: &Secrets, findings: &mut
     [work, seed]
 }
 
-/// Refuses what DRBD and the cluster provide where a host's own disk or address is meant, and the reverse.
+/// Adds an error if a backing disk is itself a DRBD device, or if a portal is one of the host's own addresses.
 fn refuse_mix_ups(site: &Site, facts: &Facts, findings: &mut Findings) {
     let (Some((san_name, san)), host) = (site.own_san(), &facts.host) else { return };
     let planned = site.hosts.get(host).into_iter().flatten().flat_map(|(_, one)| &one.addresses);
@@ -216,7 +222,7 @@ fn refuse_mix_ups(site: &Site, facts: &Facts, findings: &mut Findings) {
     }
 }
 
-/// Refuses to overwrite a disk that holds something, unless `erase` names its LUN.
+/// Adds an error for a backing disk that holds data, or only a warning if `erase` names its LUN.
 pub(crate) fn guard_disks(site: &Site, facts: &Facts, erase: &[String], findings: &mut Findings) {
     for (name, _, served) in
         site.served().filter(|(name, ..)| facts.replicas.get(*name).is_none_or(|one| one.disk == "Diskless"))

@@ -1,4 +1,4 @@
-//! The site file as a file, and in the cluster's configuration.
+//! Reads a site file, and stores it in the cluster's configuration.
 
 use std::io::Read;
 
@@ -8,9 +8,10 @@ use crate::{Findings, Site};
 
 /// The cluster property that holds the site file.
 pub const PROPERTY: &str = "site-file";
-/// The attribute of a host that is about to leave for a change of its network. Its value says who applies that.
+/// The transient attribute of a host that is about to leave the cluster for a network change. Its value names the origin of the
+/// apply.
 pub const CHANGING: &str = "#site-changing";
-/// No site file is longer.
+/// Limit of a site file's size.
 const BYTES_MAXIMUM: usize = 256 << 10;
 
 fn unreadable(why: String) -> Findings {
@@ -32,7 +33,7 @@ fn read_bounded(source: impl Read) -> Result<Vec<u8>, Findings> {
 }
 
 impl Site {
-    /// Reads a file's content, however it was saved.
+    /// Reads and parses a site file, in any of the supported encodings.
     pub fn read(source: impl Read) -> Result<Self, Findings> {
         match hafen_cib::text::plain_within(read_bounded(source)?, BYTES_MAXIMUM) {
             Ok(bytes) => Self::parse_plain(&bytes),
@@ -41,7 +42,7 @@ impl Site {
         }
     }
 
-    /// Parses UTF-8 text, and unpacks nothing.
+    /// Parses UTF-8 text, without decompressing it.
     fn parse_plain(bytes: &[u8]) -> Result<Self, Findings> {
         if bytes.len() > BYTES_MAXIMUM {
             return Err(too_long());
@@ -60,7 +61,7 @@ impl Site {
             .map_err(|why| format!("the property {PROPERTY} is damaged ({why}). See `hafen config history`"))
     }
 
-    /// Makes it the cluster's site.
+    /// Stores the site file in the cluster's configuration, if it has changed.
     pub fn store(&self, cib: &mut Cib) {
         if Self::stored(cib).ok().flatten().is_none_or(|stored| stored.text != self.text) {
             cib.set_property(PROPERTY, &hafen_vm::pack(&self.text));

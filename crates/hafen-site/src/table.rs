@@ -1,4 +1,4 @@
-//! Reading the values of one section of TOML, with a finding for each that is wrong.
+//! Reads the values of one TOML section, and adds a finding for each invalid one.
 
 use std::ops::RangeInclusive;
 
@@ -7,7 +7,7 @@ use toml_edit::{Item, TableLike, Value};
 use crate::Findings;
 use crate::finding::listed;
 
-/// Where the lines of a text end.
+/// The byte offsets of a text's line ends.
 pub(crate) struct Lines(Vec<usize>);
 
 impl Lines {
@@ -24,7 +24,7 @@ pub(crate) fn line_of_key(lines: &Lines, table: &dyn TableLike, key: &str) -> us
     table.key(key).and_then(toml_edit::Key::span).map_or(0, |span| lines.at(span.start))
 }
 
-/// What to do about a word that is not among the known ones.
+/// Returns the hint for an unknown name: the most similar known one, or else the list of all.
 pub(crate) fn instead(word: &str, known: &[&str]) -> String {
     match hafen_crm::nearest(word, known.iter().copied()) {
         Some(near) => format!("Write {near}"),
@@ -35,10 +35,10 @@ pub(crate) fn instead(word: &str, known: &[&str]) -> String {
 pub(crate) struct Section<'a> {
     pub(crate) lines: &'a Lines,
     pub(crate) table: &'a dyn TableLike,
-    /// As in `[bond.bond0]`.
+    /// The heading, such as `[bond.bond0]`.
     pub(crate) title: String,
     pub(crate) line: usize,
-    /// The host for which it is read, and all hosts. Without them, values cannot differ by host.
+    /// The host for which the section is read, and all hosts. With `None`, values cannot differ by host.
     pub(crate) host: Option<(&'a str, &'a [&'a str])>,
     pub(crate) findings: &'a mut Findings,
 }
@@ -77,7 +77,7 @@ impl<'a> Section<'a> {
         }
     }
 
-    /// Refuses a section without this key. `example` is a value for it.
+    /// Adds an error if the section lacks this key. `example` is a value for the hint.
     pub(crate) fn needs(&mut self, key: &str, example: &str) {
         if self.item(key).is_none() {
             self.wrong(
@@ -98,7 +98,7 @@ impl<'a> Section<'a> {
         by_host.get(host).or_else(|| by_host.get("default"))
     }
 
-    /// A text or a list of texts.
+    /// Reads a string or a list of strings.
     pub(crate) fn texts(&mut self, key: &str) -> Vec<String> {
         let Some(item) = self.item(key) else { return Vec::new() };
         let plain = |value: &Value| match value {
@@ -123,7 +123,7 @@ impl<'a> Section<'a> {
         })
     }
 
-    /// The same, where a text may hold several words.
+    /// Like `texts`, but also splits each string at spaces and commas.
     pub(crate) fn words(&mut self, key: &str) -> Vec<String> {
         self.texts(key)
             .join(" ")
@@ -141,7 +141,7 @@ impl<'a> Section<'a> {
         texts.pop()
     }
 
-    /// A text of letters, digits and these signs, which cannot be taken for an option.
+    /// Reads a string that may contain only letters, digits and `signs`, and cannot be mistaken for a command-line option.
     pub(crate) fn word(&mut self, key: &str, signs: &str) -> Option<String> {
         let text = self.text(key)?;
         if !is_word(&text, signs) {

@@ -1,4 +1,4 @@
-//! What one host does in one stage of an apply.
+//! The stages of an apply, and the steps that one host executes in each.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,7 +10,7 @@ use crate::facts::Link;
 use crate::files::checksum;
 use crate::{FileChange, Portal};
 
-/// All hosts finish a stage before the next one is planned: what it finds depends on those before.
+/// A stage of an apply. All hosts finish one before the next is planned, because its facts depend on the earlier stages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Stage {
@@ -18,22 +18,22 @@ pub enum Stage {
     Network,
     /// DRBD on the hosts of a SAN.
     Replication,
-    /// The first sync of its LUNs.
+    /// The first sync of the SAN's LUNs.
     Sync,
     /// Logging in to targets.
     Iscsi,
     /// Multipath devices.
     Multipath,
-    /// What a host needs for the pools.
+    /// The hosts' settings for the pools.
     Pools,
 }
 
 impl Stage {
-    /// In their order.
+    /// All stages, in order.
     pub const ALL: [Self; 6] =
         [Self::Network, Self::Replication, Self::Sync, Self::Iscsi, Self::Multipath, Self::Pools];
 
-    /// Its name in a heading.
+    /// Returns the stage's name for headings.
     pub fn name(self) -> &'static str {
         match self {
             Self::Network => "network",
@@ -46,17 +46,18 @@ impl Stage {
     }
 }
 
-/// A command. No shell sees it.
+/// A command, which runs without a shell.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Run {
     /// The program and its arguments.
     pub words: Vec<String>,
-    /// Its failure means that it was done already.
+    /// Whether a failure is ignored, because it means that the step was already done.
     pub may_fail: bool,
-    /// Its last word is a password.
+    /// Whether the last argument is a password.
     pub is_secret: bool,
-    /// The target and portal whose iSCSI node record gets that password. All users can read a command line, so the host changes the
-    /// record itself. This is no step of its own, because a host of the previous release must be able to run the command.
+    /// The target and portal whose iSCSI node record gets that password. All users can read a command line, so the host edits the
+    /// record itself. This is not a separate kind of step, because a host of the previous release must be able to run the
+    /// command.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node_record: Option<(String, Portal)>,
 }
@@ -73,7 +74,7 @@ impl fmt::Display for Run {
     }
 }
 
-/// One thing that a host does.
+/// One step of a host's work.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Step {
@@ -84,7 +85,7 @@ pub enum Step {
 }
 
 impl Step {
-    /// A command, all of whose words are free of spaces.
+    /// Creates a command from a line, which is split at spaces.
     pub(crate) fn run(line: impl AsRef<str>) -> Self {
         Self::Run(Run {
             words: line.as_ref().split(' ').map(str::to_owned).collect(),
@@ -94,7 +95,7 @@ impl Step {
         })
     }
 
-    /// The same, if it may fail.
+    /// Like `run`, for a command whose failure is ignored.
     pub(crate) fn attempt(line: impl AsRef<str>) -> Self {
         match Self::run(line) {
             Self::Run(run) => Self::Run(Run { may_fail: true, ..run }),
@@ -103,32 +104,31 @@ impl Step {
     }
 }
 
-/// Something that must still answer after a change of the network, if it did before.
+/// An endpoint that must still be reachable after a network change, if it was before.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Witness {
-    /// A gateway, to pings.
+    /// A gateway, which must answer pings.
     Gateway(IpAddr),
     /// An iSCSI portal.
     Portal(SocketAddr),
 }
 
-/// What a host does in a stage. It is empty where the host is as the site file says.
+/// A host's work in one stage. It is empty if the host matches the site file.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Work {
-    /// How the host differs from the site file.
+    /// The differences between the host and the site file.
     pub reasons: Vec<String>,
-    /// In this order.
     pub steps: Vec<Step>,
-    /// What restores the host after a failure at any point.
+    /// The steps that restore the host after a failure at any point.
     pub undo: Vec<Step>,
-    /// What follows the steps or the undo: guests that the cluster does not manage get their bridge back.
+    /// Steps that run after `steps` or `undo`. They reattach VMs that the cluster does not manage to their bridges.
     pub afterwards: Vec<Step>,
     /// The interfaces that go down. If there are any, the host leaves the cluster first.
     pub restarts: Vec<String>,
-    /// Beside the other hosts.
+    /// The endpoints that must stay reachable, in addition to the other hosts.
     pub witnesses: Vec<Witness>,
-    /// Some of its steps are known only when other hosts have got further.
+    /// Whether some steps are known only after other hosts have made progress.
     #[serde(default)]
     pub waits: bool,
 }
@@ -139,13 +139,13 @@ impl Work {
         self.steps.push(Step::File(change));
     }
 
-    /// The files that it changes.
+    /// Returns the file changes among the steps.
     pub fn files(&self) -> impl Iterator<Item = &FileChange> {
         self.steps.iter().filter_map(|step| if let Step::File(change) = step { Some(change) } else { None })
     }
 
-    /// Adds what no file says, from the host as it is once it has left the cluster: addresses that were set by hand or by a script, and the
-    /// ports of guests that the cluster does not manage.
+    /// Adds steps that restore state which no file records: addresses set by hand or by a script, and the bridge ports of VMs
+    /// that the cluster does not manage. `links` is the host's state after it has left the cluster.
     pub fn remember(&mut self, links: &BTreeMap<String, Link>) {
         for (name, link) in links {
             if !self.restarts.contains(name) {
@@ -174,7 +174,7 @@ impl Work {
         }
     }
 
-    /// By this a host knows that it does what was shown.
+    /// Returns the checksum of the steps, by which a host verifies that it executes what was previewed.
     pub fn digest(&self) -> String {
         checksum(&serde_json::to_string(&self.steps).unwrap_or_default())
     }

@@ -1,8 +1,8 @@
-//! Corosync's libraries, loaded when they are first called.
+//! Loads Corosync's libraries on first use.
 //!
-//! `rust-corosync` only declares their functions; the linker finds the ones below, which load the library and call it. So only the daemon
-//! loads the libraries and the dozen others that they need: a command starts with half the CPU time, and runs where Corosync is not
-//! installed.
+//! `rust-corosync` only declares their functions. The linker resolves them to the stubs below, which load the library and call
+//! it. So only the daemon loads the libraries and their dozen dependencies. A command starts with half the CPU time, and runs
+//! even if Corosync is not installed.
 #![allow(unsafe_code, reason = "C libraries are called")]
 
 use std::ffi::{CStr, c_char, c_int, c_uint, c_void};
@@ -10,34 +10,34 @@ use std::sync::{Mutex, PoisonError};
 
 use libloading::os::unix::Library;
 
-/// What they answer when a library fails: `CS_ERR_LIBRARY`.
+/// `CS_ERR_LIBRARY`, which the stubs return if a library cannot be loaded.
 const LIBRARY_FAILED: c_uint = 2;
 
-/// Why the last library that was tried could not be loaded.
+/// The error of the last attempt to load a function, if it failed.
 static FAILURE: Mutex<Option<String>> = Mutex::new(None);
 
-/// Why Corosync's libraries cannot be used; nothing while they can, or were not needed.
+/// Returns the error in loading Corosync's libraries. `None` if they work or have not been needed.
 pub fn corosync_library_failure() -> Option<String> {
     FAILURE.lock().unwrap_or_else(PoisonError::into_inner).clone()
 }
 
-/// A function of a library, which stays loaded.
+/// Returns the address of a library's function. The library stays loaded.
 fn find(library: &str, function: &CStr) -> Option<*mut c_void> {
-    // SAFETY: Corosync's libraries do nothing when they are loaded that another thread could disturb.
+    // SAFETY: loading Corosync's libraries runs no code that could race with another thread.
     let loaded = unsafe { Library::new(library) };
-    // SAFETY: it is only taken as an address here; the caller knows its type.
+    // SAFETY: the symbol is used only as an address here. The caller knows its type.
     let found = loaded.and_then(|loaded| unsafe {
         let address = loaded.get::<*mut c_void>(function.to_bytes_with_nul())?.into_raw();
         std::mem::forget(loaded);
         Ok(address)
     });
-    // It may be installed while this process runs.
+    // A success clears the error, since Corosync may be installed while this process runs.
     let failure = found.as_ref().err().map(reason);
     *FAILURE.lock().unwrap_or_else(PoisonError::into_inner) = failure;
     found.ok()
 }
 
-/// The loader's own words, which name the library or function. The error itself only says which call failed.
+/// Returns the loader's message, which names the library or function. The outer error names only the failed call.
 fn reason(error: &libloading::Error) -> String {
     std::error::Error::source(error).map_or_else(|| error.to_string(), ToString::to_string)
 }
@@ -55,7 +55,7 @@ macro_rules! functions {
                 Some(*FOUND.get_or_init(|| function))
             };
             match FOUND.get().copied().or_else(find) {
-                // SAFETY: the caller passes what the library's function wants.
+                // SAFETY: the caller passes valid arguments for the library's function.
                 Some(function) => unsafe { function($($argument),*) },
                 None => LIBRARY_FAILED,
             }
@@ -63,7 +63,7 @@ macro_rules! functions {
     )+)+ };
 }
 
-// Handles are 64 bits wide, kinds and flags are C's enumerations.
+// Handles are 64 bits wide. Kinds and flags are C enums.
 functions! {
     "libcpg.so.4" {
         cpg_model_initialize(handle: *mut u64, model: c_uint, data: *mut c_void, context: *mut c_void);

@@ -1,4 +1,4 @@
-//! Descriptors that C libraries name by their numbers.
+//! Polls raw file descriptors that C libraries own.
 #![expect(unsafe_code, reason = "a bare number must be believed; each use says why it is sound")]
 
 use std::io;
@@ -7,30 +7,32 @@ use std::os::fd::{BorrowedFd, OwnedFd, RawFd};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 
-/// Waits for what comes in by a descriptor that a C library owns, and of which it only tells the number.
+/// Waits for input on a raw file descriptor that a C library owns.
 #[derive(Debug)]
 pub struct ReadableDescriptor(AsyncFd<OwnedFd>);
 
 impl ReadableDescriptor {
-    /// Watches an open descriptor, by a duplicate of it: begin while the library surely has it open. Needs a tokio runtime.
+    /// Watches a duplicate of the descriptor. Call it while the library is sure to have the descriptor open. Needs a tokio
+    /// runtime.
     ///
     /// # Errors
-    /// When no such descriptor is open, or it cannot be waited for.
+    /// If the descriptor is not open, or cannot be polled.
     pub fn watch(descriptor: RawFd) -> io::Result<Self> {
         if descriptor < 0 {
             return Err(io::Error::from_raw_os_error(rustix::io::Errno::BADF.raw_os_error()));
         }
-        // SAFETY: the number is not -1, and the borrow lives for one system call only, which fails if nothing is open
-        // there; nothing is read, written or closed through it.
+        // SAFETY: the descriptor is not -1, and is borrowed for one system call only, which fails if it is not open. Nothing is
+        // read, written or closed through it.
         let duplicate = unsafe { BorrowedFd::borrow_raw(descriptor) }.try_clone_to_owned()?;
-        // SAFETY: the duplicate is owned, and always the same descriptor as long as it is watched.
+        // SAFETY: the duplicate is owned, and stays the same descriptor while it is registered.
         Ok(Self(unsafe { AsyncFd::register_with_interest(duplicate, Interest::READABLE) }?))
     }
 
-    /// Waits until something new has come in. The library must then take everything: what it leaves is not told again.
+    /// Waits for new input. This is edge-triggered: the library must then read everything, because remaining input is not
+    /// reported again.
     ///
     /// # Errors
-    /// When the runtime ends.
+    /// If the runtime shuts down.
     pub async fn readable(&self) -> io::Result<()> {
         self.0.readable().await?.clear_ready();
         Ok(())

@@ -1,4 +1,4 @@
-//! Files and folders whose mode matters: locks, and what may hold passwords.
+//! Creates files and folders whose permissions matter: lock files, and files that may hold passwords.
 
 use std::fs::{self, DirBuilder, File, Metadata, OpenOptions, Permissions};
 use std::io::{self, Write};
@@ -7,35 +7,32 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{Mode, XattrFlags};
 
-/// The mode of a file for its owner alone.
+/// Mode of a file that only its owner can access.
 const PRIVATE: u32 = 0o600;
-/// The mode of a folder that others may enter and not write.
+/// Mode of a folder that others can enter but not write to.
 const CLOSED_FOLDER: u32 = 0o755;
-/// The permission bits by which others than the owner can write.
+/// The write bits of group and others.
 const OTHERS_WRITE: u32 = 0o022;
-/// The permission bits of others than the owner.
+/// All permission bits of group and others.
 const OTHERS: u32 = 0o077;
-/// The mode bit of a folder in which only the owner of a file can remove it.
+/// The sticky bit: in such a folder, only a file's owner can remove it.
 const STICKY: u32 = 0o1000;
-/// How often a lock file is tried again that somebody removes or makes at the same time.
+/// Limit of attempts to open a lock file that another process creates or removes concurrently.
 const LOCK_FILE_ATTEMPTS: u32 = 16;
-/// Where the kernel keeps a file's access control list.
+/// The extended attribute that holds a file's POSIX ACL.
 const ACL: &str = "system.posix_acl_access";
-/// No access control list is longer, in bytes: the kernel's limit for such an attribute.
+/// The kernel's size limit for an extended attribute.
 const ACL_BYTES_MAXIMUM: usize = 64 << 10;
 
-/// Lets no other user write the files that this process and its children make, whatever umask it was started with.
+/// Adds the write bits of group and others to the umask of this process and its children.
 pub fn close_umask() {
-    // The system tells the old mask only for a new one.
+    // The umask can be read only by setting it.
     let before = rustix::process::umask(Mode::from_raw_mode(OTHERS_WRITE));
     rustix::process::umask(before | Mode::from_raw_mode(OTHERS_WRITE));
 }
 
-/// Makes a folder of Hafen's own with those above it. Only its owner can write in it, whatever the umask is; one that others
-/// could write is mended.
-///
-/// # Errors
-/// When the system refuses.
+/// Creates a folder and its parents, writable only by the owner whatever the umask. Removes the write access of others from an
+/// existing folder of this user, unless it is sticky.
 pub fn closed_folder(folder: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(CLOSED_FOLDER).create(folder)?;
     let found = fs::metadata(folder)?;
@@ -46,11 +43,11 @@ pub fn closed_folder(folder: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Opens a lock file, which is made where there is none. Only its owner can open it: whoever can open a file can lock it,
-/// and keep all others waiting. The mode of one that others could open is mended.
+/// Opens or creates a lock file that only its owner can open, because any user who can open it could hold the lock and block all
+/// others. Fixes the mode of an existing file.
 ///
 /// # Errors
-/// When the system refuses, or something else than a file is there.
+/// If a system call fails, or the path is not a regular file.
 pub fn lock_file(path: &Path) -> io::Result<File> {
     let nofollow = rustix::fs::OFlags::NOFOLLOW.bits().cast_signed();
     let options = || {
@@ -59,7 +56,7 @@ pub fn lock_file(path: &Path) -> io::Result<File> {
         options
     };
     for _ in 0..LOCK_FILE_ATTEMPTS {
-        // In a folder like /tmp the kernel does not let root open another user's file if it might have to be created.
+        // Try without `O_CREAT` first. With it, the kernel does not let root open another user's file in a folder like /tmp.
         match options().open(path) {
             Ok(file) => {
                 let found = file.metadata()?;
@@ -71,7 +68,7 @@ pub fn lock_file(path: &Path) -> io::Result<File> {
                     file.set_permissions(Permissions::from_mode(PRIVATE))?;
                 }
                 let is_foreign = !is_own(&found) && others_write_beside(path)?;
-                // Another user put it there or has locked it, and may hold it for ever.
+                // Replace a file that another user has created or locked, since that user may hold it for ever.
                 if is_foreign || (was_open && only_others_hold(&found)) {
                     fs::remove_file(path)?;
                 } else {
@@ -89,7 +86,7 @@ pub fn lock_file(path: &Path) -> io::Result<File> {
     Err(io::Error::new(io::ErrorKind::ResourceBusy, "another program removes it again and again"))
 }
 
-/// Whether a file is locked, and by no process of this user.
+/// Whether a file is locked, and only by processes of other users.
 fn only_others_hold(found: &Metadata) -> bool {
     let (major, minor) = (rustix::fs::major(found.dev()), rustix::fs::minor(found.dev()));
     let place = format!("{major:02x}:{minor:02x}:{}", found.ino());
@@ -115,25 +112,22 @@ fn others_write_beside(path: &Path) -> io::Result<bool> {
     Ok(fs::metadata(folder_of(path))?.permissions().mode() & OTHERS_WRITE != 0)
 }
 
-/// Writes what may hold passwords. A new file is for its owner alone. One that is there keeps its mode, its owner and its
-/// access control list, and stays where links to it lead; whoever reads it meanwhile finds all of the old or all of the new
-/// content, except where the file could not be kept that way: then it is written in place.
-///
-/// # Errors
-/// When the system refuses.
+/// Writes a file that may hold passwords. A new file is accessible only to its owner. An existing one keeps its mode, owner and
+/// ACL, and links to it stay valid. The write is atomic, unless replacing the file would lose one of these. Then it is written in
+/// place.
 pub fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let found = match fs::metadata(path) {
         Ok(found) => found,
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             return match fs::symlink_metadata(path) {
-                // A link whose target is not there yet.
+                // A symbolic link whose target does not exist yet.
                 Ok(_) => private_file(path)?.write_all(bytes),
                 Err(_) => replace(path, bytes, |_| Ok(())),
             };
         }
         Err(error) => return Err(error),
     };
-    // `/dev/stdout` may lead to a file, in which this process goes on writing.
+    // `/dev/stdout` may point to a file that this process keeps writing to.
     if !found.is_file() || found.nlink() > 1 || path.starts_with("/dev") || path.starts_with("/proc") {
         return rewrite(path, bytes);
     }
@@ -144,22 +138,19 @@ pub fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
     }
 }
 
-/// Opens a file to write it anew from its beginning. A new one is for its owner alone, one that is there keeps its mode.
-///
-/// # Errors
-/// When the system refuses.
+/// Creates or truncates a file. A new one is accessible only to its owner, and an existing one keeps its mode.
 pub fn private_file(path: &Path) -> io::Result<File> {
     OpenOptions::new().write(true).create(true).truncate(true).mode(PRIVATE).open(path)
 }
 
-/// Whether a file that cannot be replaced as it is may still be written: the folder or the owner is another user's, the file
-/// system keeps no lists, or the file is mounted into a container.
+/// Whether a file that could not be replaced may still be writable in place: its folder or the file belongs to another user, the
+/// file system has no ACLs, or the file is mounted into a container.
 fn replacing_failed(kind: io::ErrorKind) -> bool {
     use io::ErrorKind::{PermissionDenied, ReadOnlyFilesystem, ResourceBusy, Unsupported};
     matches!(kind, PermissionDenied | ReadOnlyFilesystem | ResourceBusy | Unsupported)
 }
 
-/// Writes a file beside its place, for its owner alone, has it completed, and moves it there.
+/// Writes a private temporary file in the same folder, calls `complete` on it, syncs it, and renames it to `path`.
 fn replace(path: &Path, bytes: &[u8], complete: impl FnOnce(&File) -> io::Result<()>) -> io::Result<()> {
     let mut new = tempfile::Builder::new().prefix(".hafen-").tempfile_in(folder_of(path))?;
     new.write_all(bytes)?;
@@ -168,7 +159,7 @@ fn replace(path: &Path, bytes: &[u8], complete: impl FnOnce(&File) -> io::Result
     new.persist(path).map(drop).map_err(|error| error.error)
 }
 
-/// Gives a new file the owner, the mode and the access control list of the one that it replaces.
+/// Copies the owner, mode and ACL of the replaced file to the new one.
 fn keep(path: &Path, found: &Metadata, new: &File) -> io::Result<()> {
     let own = new.metadata()?;
     if (own.uid(), own.gid()) != (found.uid(), found.gid()) {
@@ -176,12 +167,12 @@ fn keep(path: &Path, found: &Metadata, new: &File) -> io::Result<()> {
     }
     new.set_permissions(Permissions::from_mode(found.permissions().mode() & 0o7777))?;
     let mut acl = vec![0; ACL_BYTES_MAXIMUM];
-    // None, or a file system without such lists.
+    // The file has no ACL, or the file system has no ACL support.
     let Ok(length) = rustix::fs::getxattr(path, ACL, acl.as_mut_slice()) else { return Ok(()) };
     Ok(rustix::fs::fsetxattr(new, ACL, acl.get(..length).unwrap_or_default(), XattrFlags::empty())?)
 }
 
-/// Writes into the file that is there; a device or a pipe takes it as it comes.
+/// Overwrites an existing file in place. Also works for a device or a pipe.
 fn rewrite(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut file = OpenOptions::new().write(true).open(path)?;
     file.write_all(bytes)?;
@@ -264,7 +255,7 @@ mod tests {
         other.kill().and_then(|()| other.wait()).expect("ended");
         assert!(held);
         free.expect("nobody holds it");
-        // What this user holds stays as it is.
+        // A lock file that this user holds is not replaced.
         set_mode(&path, 0o644);
         assert!(lock_file(&path).expect("opened").try_lock().is_err());
     }
@@ -324,7 +315,7 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("cib.xml");
         fs::write(&path, "first").expect("written");
-        // Version 2; then tag, permissions and id each: the owner rw, user 65534 r, the group none, the mask r, others none.
+        // Version 2, then tag, permissions and ID of each entry: owner rw, user 65534 r, group none, mask r, others none.
         let entries: [(u16, u16, u32); 5] =
             [(1, 6, u32::MAX), (2, 4, 65_534), (4, 0, u32::MAX), (16, 4, u32::MAX), (32, 0, u32::MAX)];
         let mut acl = 2_u32.to_le_bytes().to_vec();

@@ -1,4 +1,4 @@
-//! What a new process does between fork and exec.
+//! Hooks that run in a child process between fork and exec.
 #![expect(unsafe_code, reason = "pre_exec is unsafe; each use says why it is sound")]
 
 use std::io;
@@ -21,22 +21,19 @@ pub trait CommandHooks {
     /// The child leads a new process group in the caller's session.
     fn new_process_group(&mut self) -> &mut Self;
 
-    /// The child gets this signal when the *thread* that starts it ends, and never begins if that has happened already.
+    /// The child gets this signal when the *thread* that spawned it ends. The spawn fails if the parent has already ended.
     fn die_with_parent(&mut self, signal: Signal) -> &mut Self;
 
-    /// The child writes one record of itself into `file` before it becomes the program: `prefix`, its process id, `infix`,
-    /// its start time in ticks since boot, `suffix`, in a single write. When the write fails, so does the start.
+    /// Before exec, the child writes a record to `file` in a single write: `prefix`, its process ID, `infix`, its start time in
+    /// ticks since boot, `suffix`. If the write fails, the spawn fails.
     fn announce(&mut self, file: Arc<OwnedFd>, record: Announcement) -> &mut Self;
 }
 
-/// The text around the numbers that a child announces: see [`CommandHooks::announce`].
+/// The text around the numbers in a child's record: see [`CommandHooks::announce`].
 #[derive(Clone, Debug, Default)]
 pub struct Announcement {
-    /// Before the process id.
     pub prefix: Vec<u8>,
-    /// Between process id and start time.
     pub infix: Vec<u8>,
-    /// After the start time.
     pub suffix: Vec<u8>,
 }
 
@@ -54,14 +51,14 @@ impl CommandHooks for Command {
         let parent = rustix::process::getpid();
         let hook = move || {
             rustix::process::set_parent_process_death_signal(Some(signal))?;
-            // The parent may have ended before the line above; its id then belongs to whoever adopts orphans.
-            // In a new PID namespace the parent is invisible, and its id reads as none.
+            // If the parent ended before the call above, the child has been reparented. In a new PID namespace the parent is
+            // invisible, and its ID is `None`.
             match rustix::process::getppid() {
                 Some(current) if current != parent => Err(Errno::SRCH.into()),
                 _ => Ok(()),
             }
         };
-        // SAFETY: the hook makes two system calls; an error made of a number allocates nothing.
+        // SAFETY: the hook makes two system calls, and an error built from an errno does not allocate.
         unsafe { self.pre_exec(hook) }
     }
 
@@ -83,17 +80,17 @@ impl CommandHooks for Command {
                 _ => Err(Errno::NOSPC.into()),
             }
         };
-        // SAFETY: the hook makes system calls only; its one buffer was allocated above with room for all that is put in.
+        // SAFETY: the hook makes only system calls. Its one buffer was allocated above, with room for the whole record.
         unsafe { self.pre_exec(hook) }
     }
 }
 
-/// The most digits of a `u64`.
+/// Maximum number of decimal digits in a `u64`.
 const DIGITS: usize = 20;
 /// Longer than any line of `/proc/PID/stat`: 52 numbers of 20 digits and a name of 64 bytes.
 const STAT_LENGTH_LIMIT: usize = 2048;
 
-/// Process id and start time of the calling process, without allocating.
+/// Returns the process ID and start time of the calling process, without allocating.
 fn own_identity(buffer: &mut [u8]) -> io::Result<(u64, u64)> {
     let file = rustix::fs::openat(CWD, c"/proc/self/stat", OFlags::RDONLY | OFlags::CLOEXEC, Mode::empty())?;
     let length = rustix::io::read(&file, &mut *buffer)?;
@@ -102,7 +99,7 @@ fn own_identity(buffer: &mut [u8]) -> io::Result<(u64, u64)> {
     Ok((u64::from(pid.unsigned_abs()), status.start_time_ticks))
 }
 
-/// The number in decimal, without allocating.
+/// Formats a number in decimal, without allocating.
 fn decimal(mut number: u64, digits: &mut [u8; DIGITS]) -> &[u8] {
     let mut first = DIGITS;
     loop {

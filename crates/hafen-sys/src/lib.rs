@@ -1,8 +1,8 @@
-//! Shell: the one place of `unsafe`. Namespaces, pidfds, the subreaper, start hooks, tap devices, what `/proc`
-//! says of processes, and files that are for their owner alone.
+//! Shell: the only crate with `unsafe` code. It has namespaces, pidfds, the subreaper, start hooks, tap devices, process data
+//! from `/proc`, and private files.
 //!
-//! Process ids are `u32`, as [`std::process::Child::id`] gives them. Everything here works with
-//! [`std::process::Command`]; `tokio::process::Command` lends one by `as_std_mut()`.
+//! Process IDs are `u32`, as in [`std::process::Child::id`]. Everything here takes a [`std::process::Command`]. For a
+//! `tokio::process::Command`, use `as_std_mut()`.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a shell")]
 
 mod corosync;

@@ -1,4 +1,4 @@
-//! Processes in new namespaces, and in those of other processes.
+//! Starts processes in new namespaces, or in those of another process.
 #![expect(unsafe_code, reason = "pre_exec and unshare are unsafe; each use says why it is sound")]
 
 use std::fs::File;
@@ -11,10 +11,10 @@ use rustix::thread::{LinkNameSpaceType, ThreadNameSpaceType, UnshareFlags};
 
 use crate::PidFd;
 
-/// A set of kinds of namespaces.
+/// A set of namespace types.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Namespaces {
-    /// Process ids: the first process in it is its init, whose end kills all the others.
+    /// Process IDs. The first process is the namespace's init, and its exit kills all others.
     pub pid: bool,
     /// Mounted file systems.
     pub mount: bool,
@@ -27,12 +27,12 @@ pub struct Namespaces {
 }
 
 impl Namespaces {
-    /// All that make a host of its own: PID, mount, network, UTS, IPC.
+    /// All namespaces of a separate host: PID, mount, network, UTS and IPC.
     pub const HOST: Self = Self { pid: true, mount: true, network: true, uts: true, ipc: true };
-    /// A network of its own, and nothing else.
+    /// Only the network namespace.
     pub const NETWORK: Self = Self { pid: false, mount: false, network: true, uts: false, ipc: false };
 
-    /// Everything but the PID namespace, which a process cannot change for itself.
+    /// Returns the flags for all but the PID namespace, which a process cannot change for itself.
     fn unshare_flags(self) -> UnshareFlags {
         let kinds = [
             (self.mount, UnshareFlags::NEWNS),
@@ -54,11 +54,12 @@ impl Namespaces {
     }
 }
 
-/// Starts a command in new namespaces of these kinds; all others stay the caller's.
+/// Starts a command in new namespaces of these types. It shares all others with the caller.
 ///
-/// With `pid` the command is the init of its PID namespace: its end ends everything in there. The returned child carries its
-/// id as the caller sees it. Mounts still propagate as they did: a host's init makes `/` private (`mount --make-rprivate /`)
-/// and mounts its own `/proc` first thing. Hooks that were added to the command before run before the namespaces are entered.
+/// With `pid`, the command is the init of its PID namespace, and its exit kills everything in it. The returned child has its ID
+/// in the caller's namespace. Mount propagation is unchanged, so a host's init must first make `/` private
+/// (`mount --make-rprivate /`) and mount its own `/proc`. Hooks that the command already has run before the namespaces are
+/// entered.
 ///
 /// Needs `CAP_SYS_ADMIN`.
 pub fn spawn_in_new(mut command: Command, namespaces: Namespaces) -> io::Result<Child> {
@@ -75,14 +76,14 @@ pub fn spawn_in_new(mut command: Command, namespaces: Namespaces) -> io::Result<
         return command.spawn();
     }
     let back = ReturnToOwnPidNamespace::prepare()?;
-    // SAFETY: as above; NEWPID only decides into which PID namespace the children of this thread are born.
+    // SAFETY: as above. NEWPID only selects the PID namespace for this thread's future children.
     unsafe { rustix::thread::unshare_unsafe(UnshareFlags::NEWPID) }?;
     let child = command.spawn();
     back.finish()?;
     child
 }
 
-/// Starts a command inside the namespaces of these kinds of a running process (for a whole host: of its init).
+/// Starts a command in a running process's namespaces of these types. To enter a whole host, pass its init.
 ///
 /// The working directory becomes the root of the entered mount namespace. Needs `CAP_SYS_ADMIN` there.
 pub fn spawn_inside(mut command: Command, process: &PidFd, namespaces: Namespaces) -> io::Result<Child> {
@@ -104,7 +105,7 @@ pub fn spawn_inside(mut command: Command, process: &PidFd, namespaces: Namespace
     child
 }
 
-/// The PID namespace into which the children of this thread are born is put back to the thread's own.
+/// Resets the PID namespace for this thread's future children to the thread's own.
 struct ReturnToOwnPidNamespace(File);
 
 impl ReturnToOwnPidNamespace {
@@ -142,7 +143,7 @@ mod tests {
         let mut init = spawn_in_new(shell("hostname lab-init; echo $$; read wait"), Namespaces::HOST)
             .expect("init starts");
         let handle = PidFd::open(init.id()).expect("init runs");
-        // The name is set once the line with the process id has come.
+        // The host name is set by the time the line with the process ID arrives.
         let mut line = [0; 2];
         io::Read::read_exact(init.stdout.as_mut().expect("piped"), &mut line).expect("a line");
         assert_eq!(&line, b"1\n");

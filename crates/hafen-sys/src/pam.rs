@@ -1,4 +1,4 @@
-//! Asking PAM whether a password is right. The library is loaded when it is needed: most commands never do.
+//! Checks passwords with PAM. The library is loaded on demand, since most commands do not need it.
 #![allow(unsafe_code, reason = "a C library is called")]
 
 use std::ffi::{CStr, CString, c_char, c_int, c_void};
@@ -11,16 +11,16 @@ const LIBRARY: &str = "libpam.so.0";
 const SUCCESS: c_int = 0;
 const BUFFER_ERROR: c_int = 5;
 const CONVERSATION_ERROR: c_int = 19;
-/// The agent asks for something that is not shown while it is typed.
+/// `PAM_PROMPT_ECHO_OFF`: a module prompts for hidden input.
 const PROMPT_ECHO_OFF: c_int = 1;
 const PROMPT_ECHO_ON: c_int = 2;
-/// Where the user comes from.
+/// `PAM_RHOST`: the address that the user connects from.
 const REMOTE_HOST: c_int = 4;
-/// What says that a module could not do its work: it cannot be loaded, or its server does not answer.
+/// Return codes that mean a module could not work: it cannot be loaded, or its server does not respond.
 const FAULTS: [c_int; 8] = [1, 2, 3, 4, BUFFER_ERROR, 9, 26, 28];
 const SILENT: c_int = 0x8000;
 const DISALLOW_NULL_PASSWORD: c_int = 1;
-/// Linux-PAM sends no more messages at once.
+/// Linux-PAM's limit of messages in one call.
 const MESSAGES_MAXIMUM: c_int = 32;
 
 #[repr(C)]
@@ -49,19 +49,19 @@ unsafe extern "C" {
     fn strdup(text: *const c_char) -> *mut c_char;
 }
 
-/// Why a password does not open the door.
+/// Error of [`authenticate`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PamError {
-    /// The user or the password is wrong, or the account may not be used now.
+    /// The user or the password is wrong, or the account is currently not allowed to log in.
     Refused,
-    /// PAM cannot be asked.
+    /// PAM or one of its modules does not work.
     Unusable(String),
 }
 
-/// Answers the first question that is not shown while it is typed with the password, and no other question.
+/// The PAM conversation function. Answers the first hidden prompt with the password, and fails on any other prompt.
 ///
 /// # Safety
-/// PAM calls it as its documentation says; `data` is the `Option<CString>` that `pam_start` was given.
+/// It must be called as PAM's documentation specifies. `data` must point to the `Option<CString>` that was passed to `pam_start`.
 unsafe extern "C" fn converse(
     count: c_int,
     messages: *const *const Message,
@@ -73,7 +73,7 @@ unsafe extern "C" fn converse(
         return CONVERSATION_ERROR;
     }
     let count = usize::try_from(count).unwrap_or(0);
-    // SAFETY: PAM frees the responses, so that they come from its allocator; they are zeros, which is valid for them.
+    // SAFETY: PAM frees the responses, so they must come from the C allocator. All zeros is a valid `Response`.
     let made = unsafe { calloc(count, size_of::<Response>()) }.cast::<Response>();
     if made.is_null() {
         return BUFFER_ERROR;
@@ -89,11 +89,11 @@ unsafe extern "C" fn converse(
             _ => continue,
         };
         let text = answer.map_or(ptr::null_mut(), |answer| {
-            // SAFETY: it is a text with an end; the copy is PAM's.
+            // SAFETY: the string is NUL-terminated. PAM owns the copy.
             unsafe { strdup(answer.as_ptr()) }
         });
         if text.is_null() {
-            // SAFETY: nobody else has them; a text that was copied before is small and the process ends soon.
+            // SAFETY: the responses are not shared yet. A string copied earlier leaks, but it is small and the process ends soon.
             unsafe { free(made.cast()) };
             return CONVERSATION_ERROR;
         }
@@ -105,11 +105,11 @@ unsafe extern "C" fn converse(
     SUCCESS
 }
 
-/// Asks PAM's service of that name (`/etc/pam.d`) whether the user may come in with the password, from that address.
-/// Without a password, only the account is checked: it may have expired since the log-in.
+/// Asks a PAM service (`/etc/pam.d`) whether the user may log in with this password from this address. Without a password, only
+/// the account is checked, which may have expired since the login.
 ///
 /// # Errors
-/// The user may not, or PAM cannot be asked.
+/// If the login is refused, or PAM does not work.
 pub fn authenticate(
     service: &str,
     user: &str,
@@ -123,7 +123,7 @@ pub fn authenticate(
         let source = std::error::Error::source(&error).map(ToString::to_string);
         PamError::Unusable(source.unwrap_or_else(|| error.to_string()))
     };
-    // SAFETY: the library only sets itself up when it is loaded.
+    // SAFETY: loading the library only initialises its own state.
     let library = unsafe { Library::new(LIBRARY) }.map_err(unusable)?;
     type Start =
         unsafe extern "C" fn(*const c_char, *const c_char, *const Conversation, *mut *mut c_void) -> c_int;
@@ -147,7 +147,7 @@ pub fn authenticate(
     if began != SUCCESS || handle.is_null() {
         return Err(PamError::Unusable(format!("pam_start answers {began}")));
     }
-    // SAFETY: the handle is PAM's own and is not used after `pam_end`.
+    // SAFETY: the handle comes from `pam_start`, and is not used after `pam_end`.
     let answer = unsafe {
         set_item(handle, REMOTE_HOST, address.as_ptr().cast());
         let flags = SILENT | DISALLOW_NULL_PASSWORD;

@@ -1,4 +1,4 @@
-//! Handles on processes that never mean another one.
+//! Process handles (pidfds), which are immune to the reuse of process IDs.
 
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd, RawFd};
@@ -12,12 +12,12 @@ use tokio::io::unix::AsyncFd;
 
 use crate::process::checked_pid;
 
-/// A handle on one process. Readable (in the sense of `poll`) when the process has ended, whether or not it was waited for.
+/// A handle on one process. It polls as readable once the process has exited, whether or not it was reaped.
 #[derive(Debug)]
 pub struct PidFd(OwnedFd);
 
 impl PidFd {
-    /// Opens the process that has this id now. `NotFound` when there is none.
+    /// Opens the process that currently has this ID. `NotFound` if there is none.
     pub fn open(pid: u32) -> io::Result<Self> {
         match pidfd_open(checked_pid(pid)?, PidfdFlags::empty()) {
             Ok(fd) => Ok(Self(fd)),
@@ -26,7 +26,7 @@ impl PidFd {
         }
     }
 
-    /// Signals the process. `NotFound` when it has ended and was waited for.
+    /// Signals the process. `NotFound` if it has exited and was reaped.
     pub fn signal(&self, signal: Signal) -> io::Result<()> {
         match pidfd_send_signal(&self.0, signal) {
             Err(Errno::SRCH) => Err(io::Error::new(io::ErrorKind::NotFound, "the process has ended")),
@@ -34,9 +34,9 @@ impl PidFd {
         }
     }
 
-    /// Blocks until the process has ended, at most for `timeout` (`None`: without limit). Whether it has ended.
+    /// Blocks until the process has exited, for at most `timeout` (`None`: no limit). Returns whether it has exited.
     ///
-    /// Does not take the exit status: any process may be waited for, a child remains to be reaped.
+    /// Does not reap the process. So this works for any process, and a child must still be reaped.
     pub fn wait(&self, timeout: Option<Duration>) -> io::Result<bool> {
         let deadline = timeout.map(|timeout| std::time::Instant::now() + timeout);
         loop {
@@ -68,7 +68,7 @@ impl AsRawFd for PidFd {
     }
 }
 
-/// A [`PidFd`] whose end a task of a tokio runtime can wait for.
+/// A [`PidFd`] for waiting in a tokio task.
 #[derive(Debug)]
 pub struct AsyncPidFd(AsyncFd<PidFd>);
 
@@ -76,11 +76,11 @@ impl AsyncPidFd {
     /// Registers the handle. Panics outside of a tokio runtime.
     #[expect(unsafe_code, reason = "the registration is unsafe")]
     pub fn new(handle: PidFd) -> io::Result<Self> {
-        // SAFETY: a PidFd owns its descriptor, gives out only borrows of it, and is not reachable for changes here.
+        // SAFETY: a `PidFd` owns its descriptor and only lends it out, and this type gives no mutable access to it.
         Ok(Self(unsafe { AsyncFd::register_with_interest(handle, Interest::READABLE) }?))
     }
 
-    /// Waits until the process has ended. Does not take the exit status. May be dropped and called again.
+    /// Waits until the process has exited, without reaping it. Cancel safe.
     pub async fn ended(&self) -> io::Result<()> {
         self.0.readable().await.map(drop)
     }

@@ -1,9 +1,9 @@
-//! CPU priority for the threads whose silence gets a host fenced or reset.
+//! Raises the CPU priority of threads whose stall would get a host fenced or reset.
 #![expect(unsafe_code, reason = "a call of the C library")]
 
 use std::ffi::c_int;
 
-/// Such a thread gets about nine times the share of an ordinary one. Real-time priority could starve the kernel's own threads.
+/// This gives about nine times the CPU share of an ordinary thread. Real-time priority could starve the kernel's own threads.
 const NICE: i32 = -10;
 /// `SCHED_OTHER | SCHED_RESET_ON_FORK`
 const ORDINARY_AND_NOT_INHERITED: c_int = 0x4000_0000;

@@ -1,4 +1,4 @@
-//! What `/proc` says of processes, signals to groups, and the duties of a subreaper.
+//! Reads process data from `/proc`, signals processes and groups, and reaps children as a subreaper.
 
 use std::fs;
 use std::io;
@@ -6,70 +6,66 @@ use std::io;
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions};
 
-/// A process that cannot be mistaken for a later one with the same id, within one boot of the kernel.
+/// Identifies a process within one boot, even if its ID is reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ProcessIdentity {
-    /// The process id, as seen in this PID namespace.
+    /// The process ID in this PID namespace.
     pub pid: u32,
-    /// When it was started, in clock ticks since boot (field 22 of `/proc/PID/stat`).
+    /// Start time, in clock ticks since boot (field 22 of `/proc/PID/stat`).
     pub start_time_ticks: u64,
 }
 
 impl ProcessIdentity {
-    /// The identity of the process that has this id now. `NotFound` when there is none.
+    /// Returns the identity of the process that currently has this ID. `NotFound` if there is none.
     pub fn of(pid: u32) -> io::Result<Self> {
         process_status(pid).map(|status| status.identity())
     }
 
-    /// Whether this very process is still there and not a zombie.
+    /// Whether this exact process still exists and is not a zombie.
     pub fn is_running(self) -> bool {
         process_status(self.pid).is_ok_and(|status| status.identity() == self && status.state.is_running())
     }
 }
 
-/// The state of a process, as far as it matters to whoever waits for its end.
+/// Whether a process is alive or a zombie.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProcessState {
     /// Running, sleeping, stopped or waiting for a disk.
     Alive,
-    /// Ended, and not yet waited for by its parent.
+    /// Exited, but not yet reaped by its parent.
     Zombie,
 }
 
 impl ProcessState {
-    /// Whether the process can still do anything.
     pub fn is_running(self) -> bool {
         self == Self::Alive
     }
 }
 
-/// The fields of `/proc/PID/stat` that matter here.
+/// Selected fields of `/proc/PID/stat`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProcessStatus {
-    /// The process id.
     pub pid: u32,
-    /// Whether it still runs.
     pub state: ProcessState,
-    /// The parent's id (0 when the parent is outside of this PID namespace).
+    /// The parent's ID. 0 if the parent is outside this PID namespace.
     pub parent: u32,
-    /// The process group's id.
+    /// The process group ID.
     pub group: u32,
-    /// The session's id.
+    /// The session ID.
     pub session: u32,
-    /// The start, in clock ticks since boot.
+    /// Start time, in clock ticks since boot.
     pub start_time_ticks: u64,
 }
 
 impl ProcessStatus {
-    /// The part that tells this process from all others of this boot.
     pub fn identity(&self) -> ProcessIdentity {
         ProcessIdentity { pid: self.pid, start_time_ticks: self.start_time_ticks }
     }
 }
 
-/// Reads a line of `/proc/PID/stat`. Allocates nothing, so that a start hook may use it.
+/// Parses a line of `/proc/PID/stat`. Does not allocate, so a start hook may use it.
 ///
-/// The second field, the name, may hold blanks and brackets: the fields after it begin behind the last `)`.
+/// The second field, the name, may contain spaces and parentheses, so parsing begins after the last `)`.
 pub(crate) fn parse_stat(line: &[u8]) -> Option<ProcessStatus> {
     let line = std::str::from_utf8(line.get(line.iter().rposition(|byte| *byte == b')')? + 1..)?).ok()?;
     let mut fields = line.split_ascii_whitespace();
@@ -80,15 +76,15 @@ pub(crate) fn parse_stat(line: &[u8]) -> Option<ProcessStatus> {
     let parent = fields.next()?.parse().ok()?;
     let group = fields.next()?.parse().ok()?;
     let session = fields.next()?.parse().ok()?;
-    // Field 6 is behind the session; field 22 is the start time.
+    // The session was field 6. The start time is field 22.
     let start_time_ticks = fields.nth(22 - 7)?.parse().ok()?;
     Some(ProcessStatus { pid: 0, state, parent, group, session, start_time_ticks })
 }
 
-/// What `/proc` says of this process. `NotFound` when there is none.
+/// Reads a process's status from `/proc`. `NotFound` if there is no such process.
 pub fn process_status(pid: u32) -> io::Result<ProcessStatus> {
     let line = match fs::read(format!("/proc/{pid}/stat")) {
-        // A process that ends while it is read.
+        // The process exited during the read.
         Err(error) if error.raw_os_error() == Some(Errno::SRCH.raw_os_error()) => {
             return Err(io::ErrorKind::NotFound.into());
         }
@@ -127,7 +123,7 @@ pub fn session_members(session: u32) -> io::Result<Vec<ProcessStatus>> {
     matching(|status| status.session == session)
 }
 
-/// The children of a process, zombies included: for a subreaper also those that it adopted.
+/// The children of a process, including zombies and, for a subreaper, adopted orphans.
 pub fn children_of(parent: u32) -> io::Result<Vec<ProcessStatus>> {
     matching(|status| status.parent == parent)
 }
@@ -161,12 +157,12 @@ pub fn kill_group(group: u32, signal: Signal) -> io::Result<()> {
     Ok(rustix::process::kill_process_group(pid, signal)?)
 }
 
-/// Makes this process the one that orphans among its descendants are given to.
+/// Makes this process adopt its orphaned descendants.
 pub fn become_subreaper() -> io::Result<()> {
     Ok(rustix::process::set_child_subreaper(Some(rustix::process::getpid()))?)
 }
 
-/// Takes the exit status of one ended child, without waiting. Whether there was one to take.
+/// Reaps a child if it has exited, without blocking. Returns whether it was reaped.
 pub fn reap_child(pid: u32) -> io::Result<bool> {
     let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG;
     match rustix::process::waitid(WaitId::Pid(checked_pid(pid)?), options) {
@@ -176,7 +172,7 @@ pub fn reap_child(pid: u32) -> io::Result<bool> {
     }
 }
 
-/// The id of this boot of the kernel: process ids and start times of another boot mean nothing.
+/// Returns the kernel's boot ID. Process IDs and start times are valid only within one boot.
 pub fn boot_id() -> io::Result<String> {
     Ok(fs::read_to_string("/proc/sys/kernel/random/boot_id")?.trim().to_owned())
 }

@@ -1,4 +1,4 @@
-//! Ethernet devices whose cable is a file descriptor.
+//! Creates tap devices: Ethernet interfaces whose frames go through a file descriptor.
 #![expect(unsafe_code, reason = "ioctl is unsafe; each use says why it is sound")]
 
 use std::io;
@@ -6,14 +6,14 @@ use std::os::fd::OwnedFd;
 
 use rustix::fs::{CWD, Mode, OFlags};
 
-/// The kernel's `IFNAMSIZ`: the room for an interface's name, its closing zero included.
+/// The kernel's `IFNAMSIZ`: the size of an interface name, including the terminating NUL.
 const NAME_BYTES: usize = 16;
-/// `IFF_TAP | IFF_NO_PI`: whole Ethernet frames, nothing before them.
+/// `IFF_TAP | IFF_NO_PI`: whole Ethernet frames, without a packet information header.
 const FLAGS: u16 = 0x0002 | 0x1000;
 /// `TUNSETIFF`, which is `_IOW('T', 202, int)` although it takes an interface request.
 const TUNSETIFF: rustix::ioctl::Opcode = rustix::ioctl::opcode::write::<i32>(b'T', 202);
 
-/// The kernel's `struct ifreq`, as far as `TUNSETIFF` looks into it.
+/// The kernel's `struct ifreq`, with the fields that `TUNSETIFF` uses.
 #[repr(C)]
 struct InterfaceRequest {
     name: [u8; NAME_BYTES],
@@ -21,9 +21,9 @@ struct InterfaceRequest {
     rest: [u8; 22],
 }
 
-/// Makes a tap device of this name in the network namespace of the calling thread. Each read of the descriptor takes a frame
-/// that the device sends, each write gives it one; neither waits. The device is gone when the last copy of the descriptor is
-/// closed. Needs `CAP_NET_ADMIN` and `/dev/net/tun`.
+/// Creates a tap device in the calling thread's network namespace. Each read of the descriptor returns a frame that the device
+/// sent, and each write injects one. Neither blocks. The device is removed when the last copy of the descriptor is closed. Needs
+/// `CAP_NET_ADMIN` and `/dev/net/tun`.
 pub fn create_tap(name: &str) -> io::Result<OwnedFd> {
     let mut request = InterfaceRequest { name: [0; NAME_BYTES], flags: FLAGS, rest: [0; 22] };
     if name.is_empty() || name.len() >= NAME_BYTES {
@@ -33,7 +33,7 @@ pub fn create_tap(name: &str) -> io::Result<OwnedFd> {
     request.name[..name.len()].copy_from_slice(name.as_bytes());
     let flags = OFlags::RDWR | OFlags::NONBLOCK | OFlags::CLOEXEC;
     let device = rustix::fs::openat(CWD, "/dev/net/tun", flags, Mode::empty())?;
-    // SAFETY: for TUNSETIFF the kernel reads and writes one `struct ifreq` of 40 bytes, which the request is laid out as.
+    // SAFETY: for TUNSETIFF the kernel reads and writes one `struct ifreq` of 40 bytes, and the request has that layout.
     unsafe {
         let set = rustix::ioctl::Updater::<TUNSETIFF, InterfaceRequest>::new(&mut request);
         rustix::ioctl::ioctl(&device, set)?;

@@ -10,7 +10,7 @@ use std::sync::Mutex;
 
 /// The account of the console's server.
 pub const SERVER_USER: &str = "hafen-console";
-/// The folder of the tickets. The daemon's own may be removed when it stops.
+/// The folder of the tickets. It is separate from the daemon's, which may be removed when the daemon stops.
 pub const FOLDER: &str = "/run/hafen-console";
 
 /// A user's ticket, valid until it is dropped.
@@ -19,7 +19,7 @@ pub struct Ticket(File);
 
 impl Drop for Ticket {
     fn drop(&mut self) {
-        // A child that is being started shares the descriptor for a moment.
+        // Unlock explicitly, because a child that is being spawned shares the descriptor for a moment.
         let _ = self.0.unlock();
     }
 }
@@ -31,7 +31,7 @@ fn path_of(folder: &Path, user: &str) -> PathBuf {
 /// Issues a ticket.
 ///
 /// # Errors
-/// The file cannot be made or locked.
+/// If the file cannot be created or locked.
 pub fn issue(folder: &Path, user: &str) -> io::Result<Ticket> {
     crate::closed_folder(folder)?;
     let file = crate::lock_file(&path_of(folder, user))?;

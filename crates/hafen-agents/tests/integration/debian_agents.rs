@@ -1,4 +1,4 @@
-//! Agents of Debian's resource-agents and pacemaker-resource-agents, unchanged, through a whole life.
+//! Runs unchanged agents of Debian's resource-agents and pacemaker-resource-agents through their whole life cycle.
 
 use std::process::Command;
 
@@ -33,7 +33,7 @@ async fn whole_life(agents: &Agents, call: &Invocation) {
     assert!(call.parameters.keys().all(|name| metadata.parameter(name).is_some()), "{metadata:?}");
 }
 
-/// The tests write to `/run`, and make addresses: each runs again in namespaces of its own. Whether this is that run.
+/// Reruns the test in its own namespaces, because it writes to `/run` and adds addresses. Returns true only in that inner run.
 fn inside(test: &str) -> bool {
     const VARIABLE: &str = "HAFEN_TEST_INSIDE_NAMESPACES";
     if std::env::var_os(VARIABLE).is_some() {

@@ -11,12 +11,12 @@ use hafen_agents::{Agents, FenceInvocation, OcfExitCode, OpStatus, Outcome};
 use hafen_sys::{CommandHooks, Namespaces, spawn_in_new};
 
 const FOLDER_VARIABLE: &str = "HAFEN_TEST_SSH_FOLDER";
-/// The host's address; it is there as long as the host is.
+/// Address of the test host. Removing it simulates the host going down.
 const ADDRESS: &str = "10.9.9.2";
-/// The longest that the test takes: only a failing one needs it.
+/// Timeout of the whole test. Only a failing test reaches it.
 const PATIENCE: Duration = Duration::from_secs(180);
 
-/// What makes the host: its network, its name, its keys and its sshd.
+/// Script that sets up the host's network, name, keys and sshd.
 const SETUP: &str = r#"set -e
 mount --make-rprivate /
 mount -t proc proc /proc
@@ -46,7 +46,8 @@ ForceCommand $1/recorder
 END
 /usr/sbin/sshd -f sshd_config -E sshd.log"#;
 
-/// Runs in place of every command: notes it, and goes down (loses its address) unless it hangs.
+/// Script that sshd runs instead of any command. It records the command and removes the host's address, unless the file `hangs`
+/// exists.
 const RECORDER: &str = r#"#!/bin/sh
 echo "$SSH_ORIGINAL_COMMAND" >> FOLDER/asked
 test -e FOLDER/hangs && exit 0

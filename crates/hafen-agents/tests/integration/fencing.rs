@@ -1,4 +1,5 @@
-//! Fence agents of every family: fence-agents, cluster-glue's `external/*`, `meatware`, `null`; unchanged ones of Debian too.
+//! Fence agents of every family: fence-agents, cluster-glue's `external/*`, `meatware` and `null`. Includes Debian's unchanged
+//! agents.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -74,7 +75,7 @@ async fn a_plugin_gets_its_action_and_host_as_arguments_and_parameters_in_the_en
     assert!(status.stdout.contains("/usr/share/cluster-glue") && !status.stdout.contains("evil"));
 }
 
-/// A plugin that shows its environment and names its parameters, some of which it must not get.
+/// A plugin that prints its environment. Some of the parameters that it declares must not be passed to it.
 const TALKER: &str = r#"case $1 in
     getconfignames) echo "hostlist BASH_ENV"; echo PYTHONPATH LD_PRELOAD;;
     getinfo-xml) printf '<parameters>\n<parameter name="priv" unique="0">\n<parameter name="PATH"/></parameters>\n';;
@@ -180,7 +181,7 @@ async fn a_plugin_that_never_returns_is_killed_with_its_children() {
     }
 }
 
-/// Waits until somebody is to fence this host by hand.
+/// Waits until `meatware` asks for manual fencing of this host.
 async fn asked_for(folder: &std::path::Path, host: &str) {
     let deadline = Instant::now() + Duration::from_secs(30);
     while !meatware_waiting(folder).iter().any(|name| name == host) {
@@ -232,7 +233,7 @@ async fn meatware_without_a_human_fails_and_can_be_asked_again() {
     let outcome = fence(&agents, &call).await;
     assert_eq!(outcome.status, OpStatus::Timeout);
     assert!(outcome.exit_reason.expect("a reason").contains("nobody ran `meatclient -c host2`"));
-    // What a killed process left does not stand for anybody, and does not hinder the next one.
+    // A FIFO left by a killed process does not count as a pending request, and does not block the next one.
     let mkfifo = std::process::Command::new("mkfifo").arg(dir.join("host2")).status().expect("mkfifo");
     assert!(mkfifo.success());
     assert!(matches!(confirm(dir.clone(), "host2").await, Err(ConfirmError::NotWaiting { .. })));
@@ -286,7 +287,7 @@ async fn plugins_of_debian_describe_themselves_and_list_their_hosts() {
     assert_eq!(unset.exit_reason.as_deref(), Some("the parameter pduip is not set"));
 }
 
-/// Agents of fence-agents leave their own short limits out for a caller that limits their time.
+/// Agents of fence-agents disable their own short timeouts if the caller is one that enforces a timeout itself.
 #[tokio::test]
 async fn a_fence_agent_is_told_who_calls_it() {
     let folder = Folder::new();
@@ -297,7 +298,7 @@ async fn a_fence_agent_is_told_who_calls_it() {
     assert!(shown.starts_with("nodename=host2\nip=x\nplug=7\naction=off\n"), "{shown}");
 }
 
-/// A board that says for some seconds that the host is still on, longer than the agent itself would wait.
+/// A fake `ipmitool` that reports power on for 6 s after "power off", longer than the agent's own timeout.
 const SLOW_BOARD: &str = r#"cd "${0%/*}" || exit 1
 case "$*" in
     *"power off"*) date +%s > off-since; echo "Chassis Power Control: Down/Off";;

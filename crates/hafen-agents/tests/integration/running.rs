@@ -1,4 +1,4 @@
-//! Running agents that behave well, badly, and not at all.
+//! Runs agents that work, misbehave or cannot start.
 
 use std::fs::File;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ async fn what_an_agent_tells_is_told_without_secrets() {
     let outcome = run(&agents, &invocation("ocf:test:leak", "start", &parameters)).await;
     assert_eq!(outcome.exit_reason.as_deref(), Some("login ******/****** failed"));
     assert_eq!((outcome.stdout.as_str(), outcome.stderr.contains("geheim")), ("in ******\n", false));
-    // A secret that this host does not have: nothing starts, but what runs is stopped.
+    // If a secret is missing on this host, a start fails, but a stop still runs.
     std::fs::remove_file(own.join("user")).expect("it was there");
     let outcome = run(&agents, &invocation("ocf:test:leak", "start", &parameters)).await;
     assert_eq!(outcome.rc, OcfExitCode::NOT_CONFIGURED);
@@ -161,7 +161,7 @@ async fn at_the_time_limit_the_whole_group_ends_and_what_left_it_lives() {
         running.end()
     );
     let daemon_lives = daemon.is_running();
-    // A killed process takes its time to end, and who killed it need not wait for a grandchild.
+    // A killed process takes time to exit, and the killer need not wait for a grandchild.
     let mut grandchild_lives = grandchild.is_running();
     for _ in 0..200 {
         if !grandchild_lives {
@@ -292,7 +292,8 @@ async fn an_agent_announces_its_process_or_does_not_begin() {
     assert!(not_started.could_not_announce && !not_started.outcome.is_ok(), "{not_started:?}");
 }
 
-/// Classes `lsb`, `service` and `heartbeat`: the action `monitor` is the script's `status`; the book's `drbddisk r0`.
+/// Classes `lsb`, `service` and `heartbeat`. `monitor` runs the script's `status`, and `heartbeat` takes positional arguments, as
+/// in `drbddisk r0`.
 #[tokio::test]
 async fn init_scripts_are_resources() {
     let folder = Folder::new();

@@ -1,4 +1,6 @@
-//! The engine's task in the daemon's runtime: joins what the thread tells, the streams, and the daemon.
+//! The Corosync bus's task in the daemon's runtime. It connects the daemon with the worker thread and the streams. A call into
+//! Corosync can block the worker thread for ever, so this task monitors its heartbeat, and reports the view as lost when that
+//! stops. Otherwise the daemon would keep acting on a stale membership and quorum.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +14,7 @@ use super::links::{self, Gate, Links};
 use super::worker::{Command, Report, Worker};
 use crate::streams::Streams;
 
-/// How often it is checked whether Corosync answers.
+/// Interval of the checks whether Corosync still responds.
 const LOOK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Runs until the member has left.
@@ -34,7 +36,7 @@ pub(super) async fn run(
     }
 }
 
-/// Delivers what the thread tells, until it ends.
+/// Delivers the worker thread's reports to the daemon, until the thread ends.
 async fn receive(
     mut reports: mpsc::Receiver<Report>,
     pulse: &super::pulse::Pulse,
@@ -43,7 +45,7 @@ async fn receive(
 ) {
     let mut look = interval(LOOK_INTERVAL);
     let (mut beats, mut moved) = (pulse.beats(), Instant::now());
-    // The daemon was told of a loss; until the thread has noticed that, its reports mean nothing.
+    // Set once the daemon has been notified of a loss. The thread's deliveries are stale until it confirms the reset.
     let mut lost_already = false;
     loop {
         tokio::select! {
@@ -81,7 +83,7 @@ async fn receive(
     }
 }
 
-/// Hands over what the daemon sends; never ends by itself.
+/// Forwards the daemon's transmissions to the worker thread or to a stream. Never returns.
 async fn transmit(
     mut transmissions: mpsc::Receiver<Transmission>,
     commands: mpsc::Sender<Command>,
@@ -101,7 +103,8 @@ async fn transmit(
             break;
         }
     }
-    // The reports end when the thread has left. The commands stay open until then: their end is a death.
+    // The report channel closes when the thread has left the group. Keep the command channel open until then: the thread treats
+    // its closing as the daemon's death.
     std::future::pending::<()>().await;
     drop(commands);
 }

@@ -1,7 +1,7 @@
-//! The connections to this host's Corosync, by its libraries.
+//! The connections to this host's Corosync, through its libraries.
 //!
-//! One thread owns all of them. Callbacks only put an event into that thread's queue: the binding holds a lock while
-//! they run, and cannot be called from there; and its context argument is broken, so the queue belongs to the thread.
+//! One thread owns all of them. Callbacks only queue an event: the Rust binding holds a lock while they run, so they cannot call
+//! it. The queue is thread-local, because the binding's context argument is broken.
 
 mod votes;
 
@@ -18,13 +18,13 @@ use super::CorosyncError;
 use super::group::Address;
 use super::nodelist::{self, NodeList};
 
-/// Corosync holds this file while it runs, and removes it when it is stopped in good order.
+/// Corosync holds this file while it runs, and removes it on a clean shutdown.
 const PID_FILE: &str = "/run/corosync.pid";
 
-/// Events that one call takes at most from each connection.
+/// Limit of events that one dispatch takes from each connection.
 const DISPATCHES_MAXIMUM: usize = 64;
 
-/// What a callback was told.
+/// An event from one of Corosync's callbacks.
 #[derive(Debug)]
 pub(super) enum Event {
     Processes { processes: BTreeSet<Address>, ring_follows: bool },
@@ -112,7 +112,7 @@ fn readable(descriptor: Result<i32, CsError>) -> Result<ReadableDescriptor, Coro
     ReadableDescriptor::watch(descriptor).map_err(|error| CorosyncError::Descriptor(error.to_string()))
 }
 
-/// Open connections.
+/// The open connections to Corosync.
 pub(super) struct Handles {
     readable: [ReadableDescriptor; 4],
     group: String,
@@ -120,19 +120,19 @@ pub(super) struct Handles {
     quorum: quorum::Handle,
     cmap: cmap::Handle,
     cfg: cfg::Handle,
-    /// Whether somebody has asked Corosync to stop.
+    /// Whether Corosync has announced its shutdown.
     pub(super) stopping: bool,
 }
 
-/// What became of a packet.
+/// Result of a call that Corosync may be too busy for.
 pub(super) enum Sent {
     Done,
-    /// Corosync has no room now: later.
+    /// Corosync is busy or its queue is full. Retry later.
     Later,
 }
 
 impl Handles {
-    /// Connects, and watches quorum and the node list. `join` is next.
+    /// Connects to Corosync, and subscribes to changes of quorum and the node list. Call `join` next.
     pub(super) fn open(group: &str, own: HostId) -> Result<Handles, CorosyncError> {
         EVENTS.with_borrow_mut(VecDeque::clear);
         let model = cpg::ModelData::ModelV1(cpg::Model1Data {
@@ -176,17 +176,15 @@ impl Handles {
         Ok(Handles { readable, group: group.to_owned(), cpg, quorum, cmap, cfg, stopping: false })
     }
 
-    /// Joins the group.
     pub(super) fn join(&self) -> Result<Sent, CorosyncError> {
         self.later(cpg::join(&self.cpg, &self.group), "join the group")
     }
 
-    /// Leaves the group.
     pub(super) fn leave(&self) -> Result<Sent, CorosyncError> {
         self.later(cpg::leave(&self.cpg, &self.group), "leave the group")
     }
 
-    /// Sends a packet to the group.
+    /// Multicasts a packet to the group, in agreed order.
     pub(super) fn cast(&self, packet: &[u8]) -> Result<Sent, CorosyncError> {
         self.later(cpg::mcast_joined(&self.cpg, cpg::Guarantee::TypeAgreed, packet), "send to the group")
     }
@@ -210,8 +208,8 @@ impl Handles {
         }
     }
 
-    /// Takes what has happened; true when there may be more. Without `group` the group's own events stay where they
-    /// are.
+    /// Returns the pending events, and whether there may be more. Unless `group` is set, the process group's events stay queued
+    /// in Corosync.
     pub(super) fn dispatch(&mut self, group: bool) -> Result<(Vec<Event>, bool), CorosyncError> {
         let mut more = false;
         let one = DispatchFlags::OneNonblocking;
@@ -249,7 +247,7 @@ impl Handles {
         Ok(true)
     }
 
-    /// Asks Corosync something that it must answer: this blocks while it hangs.
+    /// Checks that Corosync responds. Blocks while it hangs.
     pub(super) fn ping(&self) -> Result<(), CorosyncError> {
         match quorum::getquorate(&self.quorum) {
             Ok(_) | Err(CsError::CsErrTryAgain) => Ok(()),
@@ -257,7 +255,7 @@ impl Handles {
         }
     }
 
-    /// How long Corosync may answer nothing while it synchronises: with a quorum device, it waits for that one's vote
+    /// Returns how long Corosync may be unresponsive while it synchronises. With a quorum device, it waits for the device's vote
     /// (`quorum.device.sync_timeout`, see corosync-qdevice(8)).
     fn synchronising(&self) -> Duration {
         if cmap::get(&self.cmap, "quorum.device.model").is_err() {
@@ -267,14 +265,15 @@ impl Handles {
         Duration::from_millis(configured.unwrap_or(SYNC_TIMEOUT_MS_DEFAULT).min(SYNC_TIMEOUT_MS_MAXIMUM))
     }
 
-    /// How long Corosync may answer nothing. The other hosts give it the detection time, so this host gives it no less.
+    /// Returns how long Corosync may be unresponsive before it counts as hung. The other hosts allow it the detection time (token
+    /// plus consensus), so this host allows no less.
     pub(super) fn silence_limit(&self) -> Duration {
         let detection = ["token", "consensus"].map(|key| self.number(&format!("runtime.config.totem.{key}")));
         let detection_ms: u64 = detection.into_iter().flatten().map(u64::from).sum();
         Duration::from_millis(detection_ms.max(hafen_protocol::quorum::HANG_MS)) + self.synchronising()
     }
 
-    /// A number of Corosync's map, where there is one.
+    /// Reads a number from Corosync's configuration map. `None` if the key is missing or not a number.
     fn number(&self, key: &str) -> Option<u32> {
         match cmap::get(&self.cmap, key) {
             Ok(cmap::Data::UInt32(number)) => Some(number),
@@ -283,12 +282,11 @@ impl Handles {
         }
     }
 
-    /// The configured hosts.
     pub(super) fn node_list(&self) -> Result<NodeList, CorosyncError> {
         nodelist::read(&self.cmap)
     }
 
-    /// Why a connection that worked has ended.
+    /// Converts the error of a call on an established connection.
     fn loss(&self, what: &'static str, error: CsError) -> CorosyncError {
         match error {
             CsError::CsErrLibrary | CsError::CsErrBadHandle | CsError::CsErrNotExist if self.stopping => {
@@ -300,18 +298,18 @@ impl Handles {
     }
 }
 
-/// The process that is this host's Corosync, by its own word.
+/// Returns the process ID in Corosync's PID file.
 pub(super) fn corosync_process() -> Option<u32> {
     std::fs::read_to_string(PID_FILE).ok()?.trim().parse().ok()
 }
 
-/// Tells this run of Corosync from others on this host: when it wrote that file.
+/// Returns an ID that distinguishes this run of Corosync from others on this host: the modification time of its PID file.
 pub(super) fn corosync_run() -> Option<u64> {
     let written = std::fs::metadata(PID_FILE).and_then(|file| file.modified()).ok()?;
     u64::try_from(written.duration_since(UNIX_EPOCH).ok()?.as_nanos()).ok()
 }
 
-/// How the Corosync ended to which a connection was; none while it has not.
+/// Determines how the Corosync with this process ID ended. `None` while it is still running.
 pub(super) fn ending(process: Option<u32>) -> Option<CorosyncError> {
     if process.is_some_and(hafen_sys::is_running) {
         return None;
@@ -323,7 +321,7 @@ pub(super) fn ending(process: Option<u32>) -> Option<CorosyncError> {
     }
 }
 
-/// Why Corosync cannot be connected to.
+/// Converts the error of a failed attempt to connect.
 pub(super) fn refusal(error: CsError) -> CorosyncError {
     if let Some(failure) = hafen_sys::corosync_library_failure() {
         return CorosyncError::NotInstalled(failure);

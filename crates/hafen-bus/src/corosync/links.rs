@@ -1,9 +1,9 @@
-//! Streams to single members: one connection for each receiver and view.
+//! Streams to single members, with one connection for each receiver and view.
 //!
-//! Frames are numbered; the receiver acknowledges what it has delivered, and says at the beginning of a connection
-//! where to go on. So a connection may break and be made anew, by another address of the host, and nothing is lost
-//! or doubled while both share the view. With the view everything ends that was on the way. The receiver answers a
-//! connection when it is in that view itself, so nothing arrives too early.
+//! Frames are numbered. The receiver acknowledges those that it has delivered, and starts each connection with the number to
+//! resume from. So a sender can reconnect, also to another address of the host, and no frame is lost or duplicated while both
+//! share the view. Frames in transit are dropped when the view ends. The receiver accepts a connection only once it is in the
+//! same view, so no frame arrives early.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -23,26 +23,26 @@ use super::nodelist::NodeList;
 use super::pulse::Pulse;
 use crate::streams::{BoxStream, StreamTransport};
 
-/// Bytes that may wait for one receiver (192 MiB). Who sends more into a stream that does not move loses the view.
+/// Limit of the backlog for one receiver (192 MiB). A sender that exceeds it loses its view.
 pub(super) const STREAM_BYTES_MAXIMUM: usize = 192 << 20;
 
-/// The version of what is said on a stream.
+/// Version of the stream protocol.
 const STREAM_VERSION: u32 = 1;
-/// No greeting is longer.
+/// Size limit of a handshake message.
 const GREETING_BYTES_MAXIMUM: usize = 4096;
-/// Incoming connections at once; further ones wait.
+/// Limit of concurrent incoming connections. Further ones wait.
 const INCOMING_MAXIMUM: usize = 64;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long a greeting may take.
+/// Timeout for the sender's handshake.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a receiver may take until it is in the sender's view.
+/// Timeout for the receiver to enter the sender's view.
 const VIEW_TIMEOUT: Duration = Duration::from_secs(30);
 /// Without an acknowledgement for this long, another address is tried.
 const ACKNOWLEDGEMENT_TIMEOUT: Duration = Duration::from_secs(10);
 const BACKOFF_MINIMUM: Duration = Duration::from_millis(20);
 const BACKOFF_MAXIMUM: Duration = Duration::from_secs(1);
 
-/// The first words of a sender.
+/// The sender's handshake message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Greeting {
     version: u32,
@@ -52,17 +52,18 @@ struct Greeting {
     view: ViewId,
 }
 
-/// The receiver's answer.
+/// The receiver's reply to the handshake.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 enum Answer {
-    /// It has all frames up to this number.
+    /// The receiver has all frames up to this number.
     Resume(u64),
-    /// It wants none.
+    /// The receiver rejects the stream, for this reason.
     Refused(String),
 }
 
-/// The one way to the daemon: what is delivered by views, and what comes by streams, in an order that both agree on.
+/// The single path for deliveries to the daemon. It serialises views and stream frames, so that a frame is delivered only in its
+/// own view.
 #[derive(Debug)]
 pub(super) struct Gate {
     inner: AsyncMutex<Inner>,
@@ -73,11 +74,11 @@ pub(super) struct Gate {
 struct Inner {
     deliveries: mpsc::Sender<Delivery>,
     view: Option<View>,
-    /// The last frame of each sender in this view.
+    /// Number of the last frame from each sender in this view.
     received: BTreeMap<MemberId, u64>,
 }
 
-/// Where a view is, seen from the daemon.
+/// Whether a view is the daemon's current one, a future one or a past one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Place {
     Now,
@@ -91,7 +92,7 @@ impl Gate {
         Gate { inner: AsyncMutex::new(inner), view: watch::Sender::new(None) }
     }
 
-    /// Delivers what is no stream's; waits while the daemon has no room.
+    /// Delivers anything but a stream frame. Waits while the daemon's queue is full.
     pub(super) async fn deliver(&self, delivery: Delivery) {
         let mut inner = self.inner.lock().await;
         let view = match &delivery {
@@ -99,7 +100,7 @@ impl Gate {
             Delivery::Lost { .. } => Some(None),
             _ => None,
         };
-        // The daemon's end: the task of this engine is aborted with it.
+        // Sending fails only if the daemon has ended, which aborts this task too.
         let _ = inner.deliveries.send(delivery).await;
         if let Some(view) = view {
             inner.received.clear();
@@ -118,7 +119,7 @@ impl Gate {
         }
     }
 
-    /// Delivers a frame; false when it cannot be: its view is over, or frames before it are missing.
+    /// Delivers a frame, unless it is a duplicate. Returns false if its view has ended or earlier frames are missing.
     async fn frame(&self, view: ViewId, from: MemberId, number: u64, bytes: Vec<u8>) -> bool {
         let mut inner = self.inner.lock().await;
         let member = inner.view.as_ref().is_some_and(|now| now.id() == view && now.contains(from));
@@ -160,7 +161,7 @@ struct State {
     open: BTreeMap<MemberId, Link>,
 }
 
-/// A stream to one member; its task ends with it.
+/// A stream to one member. Dropping it aborts its task.
 struct Link {
     queue: mpsc::UnboundedSender<Vec<u8>>,
     waiting: Arc<AtomicUsize>,
@@ -193,7 +194,7 @@ impl Links {
         *locked(&self.about.addresses) = addresses;
     }
 
-    /// Before a delivery: with a view all streams of the one before end.
+    /// Closes all streams if the delivery starts or ends a view. Call it before delivering.
     pub(super) fn notice(&self, delivery: &Delivery) {
         let view = match delivery {
             Delivery::View(view) => Some(view.clone()),
@@ -203,7 +204,7 @@ impl Links {
         *locked(&self.state) = State { view, open: BTreeMap::new() };
     }
 
-    /// Sends to a member of the view; to others it is dropped.
+    /// Queues a frame for a member. Drops it if the member is not in the view.
     pub(super) fn send(&self, to: MemberId, bytes: Vec<u8>) {
         let mut state = locked(&self.state);
         let State { view, open } = &mut *state;
@@ -231,7 +232,7 @@ impl Links {
     }
 }
 
-/// A stream in the direction of its frames.
+/// The task that sends one stream.
 struct Outgoing {
     about: Arc<About>,
     view: ViewId,
@@ -248,7 +249,7 @@ struct Unacknowledged {
 }
 
 impl Outgoing {
-    /// Connects again and again, by each address in turn.
+    /// Connects and reconnects until the queue is closed, trying the host's addresses in turn.
     async fn run(self, mut queue: mpsc::UnboundedReceiver<Vec<u8>>) {
         let (mut backoff, mut turn, mut reported) = (BACKOFF_MINIMUM, 0, String::new());
         loop {
@@ -272,7 +273,7 @@ impl Outgoing {
         }
     }
 
-    /// One connection; its good end is that of the queue.
+    /// Runs one connection. Returns `Ok` only when the queue is closed.
     async fn connection(
         &self,
         address: &str,
@@ -344,7 +345,7 @@ impl Outgoing {
         self.progress.notify_one();
     }
 
-    /// Ends a connection on which frames are never acknowledged.
+    /// Fails when frames stay unacknowledged for [`ACKNOWLEDGEMENT_TIMEOUT`].
     async fn watch(&self) -> io::Result<()> {
         let mut since = Instant::now();
         loop {
@@ -358,7 +359,7 @@ impl Outgoing {
     }
 }
 
-/// Takes incoming connections, for ever.
+/// Accepts incoming connections. Never returns.
 pub(super) async fn accept(
     cluster: String,
     me: MemberId,
@@ -384,7 +385,7 @@ pub(super) async fn accept(
     }
 }
 
-/// One incoming connection, to its end.
+/// Serves one incoming connection.
 async fn receive(
     cluster: &str,
     me: MemberId,
@@ -430,7 +431,7 @@ async fn receive(
     }
 }
 
-/// Waits until the daemon is in this view; false when it is beyond.
+/// Waits until the daemon is in this view. Returns false if it is already in a later one.
 async fn arrive(gate: &Gate, view: ViewId) -> bool {
     let mut views = gate.view.subscribe();
     loop {

@@ -1,8 +1,9 @@
-//! The engine `corosync`: real hosts.
+//! The `corosync` bus, for real hosts.
 //!
-//! A thread of its own owns all connections to this host's Corosync (`worker`, `handles`) and a pure state machine
-//! that makes views out of its closed process group (`group`, `packet`). Beside it, in the daemon's runtime, run the
-//! streams to single members (`links`) and a watch that notices a Corosync that no longer answers (`front`).
+//! A dedicated thread owns all connections to this host's Corosync (`worker`, `handles`), and a pure state machine that forms
+//! views from its closed process group (`group`, `packet`). The daemon's runtime runs the streams to single members (`links`),
+//! and a task that detects a hung Corosync (`front`). That task is separate because a call into a hung Corosync blocks the
+//! thread, and the daemon must still learn that its view is lost.
 
 mod front;
 mod group;
@@ -22,103 +23,92 @@ pub use packet::PROTOCOL_VERSION;
 
 use crate::streams::Streams;
 
-/// The name of the group is this and the cluster's name, as much of it as fits.
+/// Prefix of the process group's name. The cluster's name follows, truncated to fit.
 const GROUP_PREFIX: &str = "hafen:";
 
-/// Corosync's names of groups are shorter than 128 bytes.
+/// Corosync's group names must be shorter than 128 bytes.
 const GROUP_BYTES_MAXIMUM: usize = 127;
 
-/// What the engine needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CorosyncSettings {
-    /// The cluster's name: daemons of other clusters are in other groups.
+    /// The cluster's name. Each cluster has its own process group.
     pub cluster: String,
-    /// How long Corosync may be silent before it has reported its own timeouts.
+    /// Time after which a silent Corosync counts as hung, until its own timeouts have been read.
     pub detection: std::time::Duration,
 }
 
-/// Why Corosync cannot be used, or is lost.
+/// The reason why Corosync is unavailable, or why the view was lost.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CorosyncError {
-    /// Nothing answers.
     #[error("Corosync does not run on this host: start it (systemctl start corosync)")]
     NotRunning,
-    /// Its libraries are not here.
+    /// Corosync's libraries cannot be loaded.
     #[error("Corosync is not installed on this host (apt install corosync): {0}")]
     NotInstalled(String),
-    /// It answers, but not now.
     #[error("Corosync on this host is busy or still starting")]
     Busy,
-    /// The connection failed.
+    /// The connection ended for an unknown reason.
     #[error("the connection to Corosync on this host ended")]
     Gone,
-    /// It ended without a word.
+    /// Corosync exited without a clean shutdown.
     #[error("Corosync on this host has died")]
     Died,
-    /// Somebody stopped it.
+    /// Corosync was shut down cleanly.
     #[error("Corosync on this host was stopped")]
     Stopped,
-    /// It ended, and the next one runs already.
+    /// Corosync exited, and a new one is already running.
     #[error("Corosync on this host was started anew")]
     StartedAnew,
-    /// It does not move.
     #[error("Corosync on this host does not answer")]
     Hangs,
-    /// The receiver of a stream takes nothing.
+    /// A stream's backlog has exceeded its limit.
     #[error("too much waits on a stream to another host: see whether its port can be reached")]
     StreamStuck,
-    /// This process may not use it.
     #[error(
         "Corosync on this host refuses this daemon: run it as root, or allow its user in /etc/corosync/uidgid.d"
     )]
     Access,
-    /// Its library and it are of different versions.
     #[error(
         "Corosync on this host speaks another version of its protocol than the installed libraries ({0}): restart it after the upgrade"
     )]
     Version(String),
-    /// No votes are counted.
     #[error(
         "Corosync on this host counts no votes: its configuration needs quorum {{ provider: corosync_votequorum }}"
     )]
     NoQuorumProvider,
-    /// No host is listed.
     #[error("Corosync on this host has no node list: its configuration needs a nodelist with nodeids")]
     NoNodeList,
-    /// Neither Corosync nor its file says who the hosts are.
+    /// The node list is available neither from Corosync nor from its configuration file.
     #[error("the hosts of the cluster are not known: {corosync}; and {path}: {problem}")]
     NoConfiguration {
-        /// The file.
         path: String,
-        /// What is wrong with it.
+        /// The error in reading the file.
         problem: String,
-        /// Why Corosync itself could not be asked.
+        /// The error in querying Corosync.
         corosync: String,
     },
-    /// The daemon was started as another host than Corosync runs as.
+    /// The daemon's host ID differs from Corosync's node ID.
     #[error(
         "Corosync on this host has nodeid {actual}, this daemon was started as host {own}: restart the daemon"
     )]
     OtherHost {
-        /// What the daemon was told.
+        /// The daemon's host ID.
         own: HostId,
-        /// What Corosync says.
+        /// Corosync's node ID.
         actual: HostId,
     },
-    /// The kernel refused.
+    /// A connection's file descriptor cannot be polled.
     #[error("Corosync's connection cannot be watched: {0}")]
     Descriptor(String),
-    /// A call failed.
     #[error("Corosync on this host failed to {what}: {error}")]
     Call {
-        /// What was asked.
+        /// The call, as a verb phrase for the message.
         what: &'static str,
-        /// Its answer.
         error: String,
     },
 }
 
-/// Starts the engine.
+/// Starts the worker thread and the task that connects it with the daemon.
 pub(crate) fn start(
     settings: &CorosyncSettings,
     member: MemberId,

@@ -1,4 +1,4 @@
-//! The configured hosts, from Corosync's configuration map or, where it does not run, from its file.
+//! Reads the configured hosts from Corosync's configuration map, or from corosync.conf if Corosync is not running.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -9,18 +9,17 @@ use rust_corosync::cmap;
 use super::CorosyncError;
 use super::handles::{failure, refusal};
 
-/// Corosync's configuration, unless the environment names another (as Corosync's own tools do).
+/// Default path of corosync.conf. `COROSYNC_MAIN_CONFIG_FILE` overrides it, as for Corosync's own tools.
 const CONFIGURATION: &str = "/etc/corosync/corosync.conf";
 
-/// No configuration file is longer.
 const CONFIGURATION_BYTES_MAXIMUM: u64 = 1 << 20;
 
 /// A host in the node list.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ListedHost {
-    /// Its name; its first address where the list names none.
+    /// Defaults to the first address if the list has no name.
     pub name: String,
-    /// The addresses of its links, in their order.
+    /// The addresses, ordered by link number.
     pub addresses: Vec<String>,
 }
 
@@ -29,17 +28,16 @@ pub struct ListedHost {
 pub struct NodeList {
     /// Each host by its nodeid.
     pub hosts: BTreeMap<HostId, ListedHost>,
-    /// Which of them this host is, where Corosync itself says so.
+    /// This host's node ID. `None` if the list was read from the file.
     pub own: Option<HostId>,
 }
 
 impl NodeList {
-    /// The hosts' names.
     pub fn names(&self) -> BTreeMap<HostId, String> {
         self.hosts.iter().map(|(&id, host)| (id, host.name.clone())).collect()
     }
 
-    /// The host with this name: by itself, or without its domain.
+    /// Finds a host by its exact name, or else by its name without the domain.
     pub fn by_name(&self, name: &str) -> Option<HostId> {
         let short = |name: &str| name.split('.').next().unwrap_or_default().to_owned();
         let find = |same: &dyn Fn(&str) -> bool| {
@@ -78,12 +76,12 @@ impl NodeList {
     }
 }
 
-/// What a position of the list holds.
+/// One `node` entry of the list.
 #[derive(Default)]
 struct Listed {
     id: Option<HostId>,
     host: ListedHost,
-    /// By the number of the link.
+    /// Keyed by link number.
     addresses: BTreeMap<usize, String>,
 }
 
@@ -114,10 +112,10 @@ pub(super) fn read(map: &cmap::Handle) -> Result<NodeList, CorosyncError> {
     if list.hosts.is_empty() { Err(CorosyncError::NoNodeList) } else { Ok(list) }
 }
 
-/// The node list of this host's Corosync, or of its configuration file while it does not run. Blocks shortly.
+/// Returns the node list of this host's Corosync, or that of its configuration file if it is not running. Blocks briefly.
 ///
 /// # Errors
-/// When Corosync does not run and its file cannot be read, or neither has a node list with nodeids.
+/// If Corosync is not running and the file is unreadable, or if there is no node list with node IDs.
 pub fn configured_hosts() -> Result<NodeList, CorosyncError> {
     match cmap::initialize(cmap::Map::Icmap) {
         Ok(map) => read(&map),
@@ -146,7 +144,7 @@ fn from_file(path: &Path) -> Result<NodeList, String> {
     Ok(list)
 }
 
-/// Reads the section `nodelist` of a configuration file; all else is passed over.
+/// Parses the `nodelist` section of a configuration file, and ignores the rest.
 fn parse(text: &str) -> NodeList {
     let mut sections: Vec<&str> = Vec::new();
     let mut nodes = 0;

@@ -1,16 +1,17 @@
-//! What the engines of a group say to each other: pure bytes.
+//! Encodes and parses the packets that the members of the process group exchange.
 //!
-//! Every packet begins with `HFN`, the protocol's version and a kind. What forms views is JSON; data has a binary header.
+//! Every packet begins with `HFN`, the protocol version and its kind. The packets that form views are JSON. Data packets have a
+//! binary header.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use hafen_protocol::{HostId, Incarnation, MemberId, RingId, ViewId};
 use serde::{Deserialize, Serialize};
 
-/// The version of this protocol; all members of a group speak the same.
+/// All members of a group must use the same version.
 pub const PROTOCOL_VERSION: u8 = 1;
 
-/// How much of a message one data packet carries: small enough that a token's round is never held up by one of them.
+/// Payload limit of a data packet. It is small enough that one packet never holds up Corosync's token.
 pub(super) const PIECE_BYTES_MAXIMUM: usize = 60 << 10;
 
 const MAGIC: [u8; 3] = *b"HFN";
@@ -19,22 +20,22 @@ const KIND_HELLO: u8 = 2;
 const KIND_INSTALL: u8 = 3;
 const KIND_DATA: u8 = 4;
 
-/// Names one attempt to form a view, and then the view.
+/// Identifies an attempt to form a view, and then that view. Not related to Corosync's token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Token {
-    /// Who asked for it.
+    /// The member that sent the query.
     pub(super) by: MemberId,
     /// Counts the attempts of that member.
     pub(super) number: u64,
 }
 
-/// What a member has delivered in its view up to a place of the order.
+/// A member's position in the order: its view, and the messages that it has delivered in it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct Stay {
     pub(super) view: ViewId,
-    /// How many messages.
+    /// Number of delivered messages.
     pub(super) count: u64,
-    /// Which ones.
+    /// Digest of their senders and numbers.
     pub(super) digest: u64,
 }
 
@@ -43,26 +44,26 @@ pub(super) struct Stay {
 pub(super) struct KnownRing {
     pub(super) id: RingId,
     pub(super) hosts: BTreeSet<HostId>,
-    /// Told in the group's own order, and not beside it.
+    /// Whether the ring was reported in order with the group's messages, and not only by the quorum service.
     pub(super) in_order: bool,
 }
 
-/// A member's answer to a query.
+/// A member's reply to a query.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Hello {
     pub(super) token: Token,
     pub(super) member: MemberId,
     pub(super) ring: Option<KnownRing>,
-    /// Where the member was when the query came; none if it was in no view.
+    /// The member's position when the query arrived. `None` if it had no view.
     pub(super) previous: Option<Stay>,
-    /// Hosts that left the ring since that view, also those that are back.
+    /// Hosts that left the ring since that view, including those that have returned.
     pub(super) gone: BTreeSet<HostId>,
     /// The lowest sequence that the next view may have.
     pub(super) sequence: u64,
-    /// Which run of Corosync the member is connected to, where that is known.
+    /// ID of the Corosync run that the member is connected to, if known.
     #[serde(default)]
     pub(super) run: Option<u64>,
-    /// Those that it knows of hosts which have not left its view since.
+    /// The Corosync run IDs that the member knows, for hosts that have stayed in its views since.
     #[serde(default)]
     pub(super) runs: BTreeMap<HostId, u64>,
 }
@@ -78,7 +79,7 @@ pub(super) struct Joined {
     pub(super) run: Option<u64>,
 }
 
-/// The new view; it holds for all who deliver this with nothing in between since the query.
+/// The new view. A member installs it only if no membership change or other query arrived since its query.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Install {
     pub(super) token: Token,
@@ -88,21 +89,20 @@ pub(super) struct Install {
     pub(super) members: BTreeMap<HostId, Joined>,
 }
 
-/// A piece of a message.
+/// A fragment of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Data<'a> {
     /// The view that the message belongs to.
     pub(super) token: Token,
     /// Counts the sender's messages.
     pub(super) number: u64,
-    /// From 0.
+    /// The fragment's index, from 0.
     pub(super) index: u32,
-    /// How many pieces, at least 1.
+    /// Number of fragments, at least 1.
     pub(super) count: u32,
     pub(super) piece: &'a [u8],
 }
 
-/// A packet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Packet<'a> {
     Query(Token),
@@ -111,13 +111,12 @@ pub(super) enum Packet<'a> {
     Data(Data<'a>),
 }
 
-/// What cannot be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(super) enum PacketError {
-    /// Another version of this protocol.
+    /// The packet has another protocol version.
     #[error("version {0} of the bus's protocol")]
     Version(u8),
-    /// None of ours.
+    /// The packet is malformed, or not from Hafen.
     #[error("garbage")]
     Garbage,
 }
@@ -189,7 +188,7 @@ impl Data<'_> {
     }
 }
 
-/// The packets of one message.
+/// Splits a message into data packets.
 pub(super) fn pieces(token: Token, number: u64, message: &[u8]) -> Vec<Vec<u8>> {
     let count = u32::try_from(message.len().div_ceil(PIECE_BYTES_MAXIMUM).max(1)).unwrap_or(u32::MAX);
     let mut rest = message.chunks(PIECE_BYTES_MAXIMUM);

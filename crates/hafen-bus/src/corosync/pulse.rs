@@ -1,15 +1,16 @@
-//! What the thread that owns the connections to Corosync and the tasks that watch it share.
+//! State shared between the Corosync worker thread and the tasks that monitor it. It uses only atomics, so it works while the
+//! thread is blocked.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-/// Whether the thread moves.
+/// The worker thread's heartbeat, and the flags that drop the view.
 #[derive(Debug, Default)]
 pub(super) struct Pulse {
     beats: AtomicU64,
     reset: AtomicBool,
     given_up: AtomicBool,
-    /// How long the thread may stand still, in milliseconds.
+    /// Time without a heartbeat after which Corosync counts as hung.
     silence_limit_ms: AtomicU64,
 }
 
@@ -24,32 +25,32 @@ impl Pulse {
         self.silence_limit_ms.store(u64::try_from(limit.as_millis()).unwrap_or(u64::MAX), Ordering::Relaxed);
     }
 
-    /// The thread has moved.
+    /// Records a heartbeat of the thread.
     pub(super) fn beat(&self) {
         self.beats.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Changes whenever the thread moves.
+    /// Returns the number of heartbeats so far.
     pub(super) fn beats(&self) -> u64 {
         self.beats.load(Ordering::Relaxed)
     }
 
-    /// Everything that the thread knows is taken for lost; it answers by `Report::Reset`.
+    /// Asks the thread to drop its view. It confirms with `Report::Reset`.
     pub(super) fn reset(&self) {
         self.reset.store(true, Ordering::Relaxed);
     }
 
-    /// Whether that happened since this was asked last.
+    /// Returns and clears the flag that `reset` sets.
     pub(super) fn was_reset(&self) -> bool {
         self.reset.swap(false, Ordering::Relaxed)
     }
 
-    /// A stream gives its view up.
+    /// Asks for the view to be dropped, because a stream is stuck.
     pub(super) fn give_up(&self) {
         self.given_up.store(true, Ordering::Relaxed);
     }
 
-    /// Whether a stream has given its view up since this was asked last.
+    /// Returns and clears the flag that `give_up` sets.
     pub(super) fn was_given_up(&self) -> bool {
         self.given_up.swap(false, Ordering::Relaxed)
     }

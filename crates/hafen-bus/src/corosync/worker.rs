@@ -1,4 +1,6 @@
-//! The thread that owns the connections to Corosync.
+//! The thread that owns the connections to Corosync, and drives the `Group` state machine. Calls into Corosync's libraries can
+//! block, so they must not run on the daemon's runtime. When a connection ends, the thread reports the view as lost and
+//! reconnects with backoff. Messages sent without a view are dropped, because a message is valid only in its own view.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::io;
@@ -16,37 +18,36 @@ use super::handles::{Event, Handles, Sent, corosync_process, corosync_run, endin
 use super::nodelist::NodeList;
 use super::pulse::Pulse;
 
-/// The first wait before Corosync is tried again; it doubles up to `BACKOFF_MAXIMUM`.
+/// First delay before reconnecting to Corosync. It doubles up to `BACKOFF_MAXIMUM`.
 const BACKOFF_MINIMUM: Duration = Duration::from_millis(50);
-/// The longest wait before Corosync is tried again.
 const BACKOFF_MAXIMUM: Duration = Duration::from_secs(2);
-/// How long a daemon stays out of a group that speaks an older protocol.
+/// Time that a daemon stays out of a group in which a member uses an older protocol.
 const WITHDRAWN_PAUSE: Duration = Duration::from_secs(10);
-/// When a call is repeated for which Corosync had no room.
+/// Delay before retrying a call that Corosync was too busy for.
 const LATER: Duration = Duration::from_millis(2);
-/// How often Corosync is asked something that it must answer.
+/// Interval of the checks that Corosync responds.
 const PING_INTERVAL: Duration = Duration::from_secs(1);
-/// The thread wakes up at least this often, to show that it lives.
+/// The thread wakes up at least this often, to record a heartbeat.
 const PULSE_INTERVAL: Duration = Duration::from_millis(250);
-/// A changed node list is read when it has been quiet for this long: a reload changes it key by key.
+/// A changed node list is read after this time without further changes, because a reload updates it key by key.
 const NODE_LIST_QUIET: Duration = Duration::from_millis(300);
-/// How long data that waits for a view may hold up a leaving.
+/// Time that unsent data may delay leaving the group.
 const LEAVE_PATIENCE: Duration = Duration::from_secs(3);
-/// How long a Corosync whose connection has ended may take to end itself …
+/// Time to wait for Corosync to exit after its connection has ended.
 const END_PATIENCE: Duration = Duration::from_secs(2);
-/// … and how often that is looked at.
+/// Interval of the checks whether it has exited.
 const END_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Transmissions are taken while fewer bytes than this wait for Corosync or for the next view.
+/// Commands are accepted only while fewer bytes than this wait for Corosync or for the next view.
 const QUEUE_BYTES_MAXIMUM: usize = 1 << 20;
-/// The group's events are taken while fewer bytes than this wait for the daemon.
+/// The group's events are dispatched only while fewer bytes than this wait for the daemon.
 const OUTBOX_BYTES_MAXIMUM: usize = 64 << 20;
-/// Reports between this thread and the engine's task.
+/// Capacity of the channel from this thread to the `front` task.
 const REPORTS_MAXIMUM: usize = 32;
-/// Commands between the engine's task and this thread.
+/// Capacity of the channel from the `front` task to this thread.
 const COMMANDS_MAXIMUM: usize = 16;
 
-/// What the engine's task wants.
+/// A request from the `front` task.
 #[derive(Debug)]
 pub(super) enum Command {
     Multicast(Vec<u8>),
@@ -54,16 +55,16 @@ pub(super) enum Command {
     Leave,
 }
 
-/// What the thread tells. After leaving it tells nothing more.
+/// A message from the thread to the `front` task. The channel closes after the thread has left the group.
 #[derive(Debug)]
 pub(super) enum Report {
     Delivery(Delivery),
     ConfiguredHosts(NodeList),
-    /// The thread moves again: what follows is new.
+    /// Confirms a reset. The reports that follow are current again.
     Reset,
 }
 
-/// The thread's other end. It ends when this is dropped.
+/// Handle of the thread. Dropping it ends the thread.
 #[derive(Debug)]
 pub(super) struct Worker {
     pub(super) commands: mpsc::Sender<Command>,
@@ -71,7 +72,6 @@ pub(super) struct Worker {
     pub(super) pulse: Arc<Pulse>,
 }
 
-/// Starts the thread.
 pub(super) fn start(group: String, member: MemberId, silence_limit: Duration) -> io::Result<Worker> {
     let (commands, orders) = mpsc::channel(COMMANDS_MAXIMUM);
     let (teller, reports) = mpsc::channel(REPORTS_MAXIMUM);
@@ -113,35 +113,35 @@ struct Thread {
     /// Packets that wait for Corosync.
     packets: VecDeque<Vec<u8>>,
     packets_bytes: usize,
-    /// Reports that wait for the engine's task.
+    /// Reports that wait for room in the channel.
     outbox: VecDeque<Report>,
     outbox_bytes: usize,
     /// The node list that was reported last.
     hosts: Option<NodeList>,
-    /// The daemon leaves, since then.
+    /// The time at which the daemon asked to leave.
     leaving: Option<Instant>,
     withdrawn: bool,
-    /// The process that the last connection was to.
+    /// Process ID of the Corosync that the last connection was to.
     corosync: Option<u32>,
 }
 
-/// Why a connection to Corosync is over.
+/// The reason why a connection to Corosync ended.
 enum End {
-    /// The member has left, or the engine is gone.
+    /// The member has left, or the `front` task has ended.
     Over,
     Lost(CorosyncError),
-    /// Another member speaks an older protocol.
+    /// Another member uses an older protocol.
     Withdrawn,
 }
 
-/// What is due on a connection besides its events.
+/// Timers and pending work of a connection.
 struct Duties {
     joined: bool,
     ping: Instant,
     node_list: Option<Instant>,
-    /// A call is to be repeated.
+    /// Whether a call must be retried.
     later: bool,
-    /// More events wait than were taken.
+    /// Whether more events may be pending.
     more: bool,
 }
 
@@ -156,7 +156,7 @@ impl Thread {
             self.packets_bytes = 0;
             let pause = match end {
                 End::Over => {
-                    // Whoever waits for the last reports gets them.
+                    // Flush the remaining reports, if they still have a receiver.
                     while let Some(report) = self.outbox.pop_front() {
                         if self.reports.send(report).await.is_err() {
                             break;
@@ -189,7 +189,7 @@ impl Thread {
         }
     }
 
-    /// Why a connection that worked has ended.
+    /// Determines why an established connection ended. Waits up to [`END_PATIENCE`] for Corosync to exit.
     async fn cause(&self) -> CorosyncError {
         let begin = Instant::now();
         loop {
@@ -204,7 +204,8 @@ impl Thread {
         }
     }
 
-    /// Waits, and drops what is sent meanwhile: no view is known. False when the engine is gone or leaves.
+    /// Waits for `pause`, and drops commands meanwhile, since there is no view. Returns false if the daemon leaves or the `front`
+    /// task has ended.
     async fn rest(&mut self, pause: Duration) -> bool {
         let end = Instant::now() + pause;
         loop {
@@ -228,7 +229,7 @@ impl Thread {
         }
     }
 
-    /// One connection to Corosync, from its beginning to its end.
+    /// Connects to Corosync, and runs until the connection ends.
     async fn connection(&mut self) -> End {
         let mut handles = match Handles::open(&self.name, self.member.host) {
             Ok(handles) => handles,
@@ -255,7 +256,7 @@ impl Thread {
         }
     }
 
-    /// Does everything that can be done without waiting.
+    /// Handles all pending events, timers and packets.
     fn turn(&mut self, handles: &mut Handles, duties: &mut Duties) -> Result<Option<End>, CorosyncError> {
         self.pulse.beat();
         self.heed_reset();
@@ -287,7 +288,7 @@ impl Thread {
             if let Err(error) = handles.follow_suspended_device() {
                 tracing::warn!("the quorum device's votes will be checked again: {error}");
             }
-            // A reload of corosync.conf can change it.
+            // A reload of corosync.conf can change the limit.
             self.pulse.set_silence_limit(handles.silence_limit());
             duties.ping = instant + PING_INTERVAL;
         }
@@ -295,7 +296,7 @@ impl Thread {
         self.leave(handles, duties)
     }
 
-    /// Joins, and hands packets to Corosync; false when it has no room.
+    /// Joins the group if needed, and passes queued packets to Corosync. Returns false if Corosync is busy.
     fn send(&mut self, handles: &Handles, duties: &mut Duties) -> Result<bool, CorosyncError> {
         if !duties.joined {
             match handles.join()? {
@@ -313,7 +314,7 @@ impl Thread {
         Ok(true)
     }
 
-    /// Leaves the group, if that is wanted, after everything that was sent before.
+    /// Leaves the group if the daemon has asked for it. Pending data is sent first, for up to [`LEAVE_PATIENCE`].
     fn leave(&mut self, handles: &Handles, duties: &mut Duties) -> Result<Option<End>, CorosyncError> {
         let Some(since) = self.leaving else { return Ok(None) };
         let waits = !self.packets.is_empty() || self.group.holds_data();
@@ -330,7 +331,7 @@ impl Thread {
         }
     }
 
-    /// Waits for whatever comes next.
+    /// Waits for the next event, command or timer.
     async fn wait(&mut self, handles: &Handles, duties: &mut Duties) -> Result<(), End> {
         let now = Instant::now();
         let mut wake = now + PULSE_INTERVAL;
@@ -365,7 +366,7 @@ impl Thread {
         Ok(())
     }
 
-    /// Hands over further reports while there is room.
+    /// Moves reports from the outbox to the channel until that is full.
     fn pour(&mut self) {
         while let Some(report) = self.outbox.pop_front() {
             let bytes = size(&report);
@@ -411,7 +412,7 @@ impl Thread {
         self.group.handle(now, input);
     }
 
-    /// Takes what the group wants; true if that told the daemon of a loss.
+    /// Handles the group's outputs. Returns true if one of them reports the loss of the view.
     fn drain_group(&mut self) -> bool {
         let mut lost = false;
         while let Some(output) = self.group.poll_output() {
@@ -442,7 +443,8 @@ impl Thread {
         }
     }
 
-    /// The daemon was told that the view is lost: what was known before means nothing.
+    /// Handles a requested reset. The daemon already knows that the view is lost, so the view and all queued deliveries are
+    /// dropped.
     fn heed_reset(&mut self) {
         if self.pulse.was_reset() {
             tracing::warn!("the engine begins anew");
@@ -464,7 +466,7 @@ impl Thread {
     }
 }
 
-/// What a report counts for.
+/// Returns the bytes that a report counts against [`OUTBOX_BYTES_MAXIMUM`].
 fn size(report: &Report) -> usize {
     match report {
         Report::Delivery(Delivery::Message { bytes, .. }) => bytes.len() + 64,

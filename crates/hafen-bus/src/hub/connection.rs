@@ -15,29 +15,28 @@ use tokio::task::JoinSet;
 use super::core::{ConnectionId, Event};
 use crate::wire::{FromHub, ToHub, WireError, read_frame};
 
-/// How long a new connection may take to say who it is.
+/// Timeout for a new connection to identify itself.
 const FIRST_FRAME_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long an ending connection may take to read why.
+/// Time that the peer of a closing connection gets to read the reason.
 const LAST_FRAME_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// No more connections at a time.
 const CONNECTIONS_MAXIMUM: usize = 1024;
 
 const BUFFER_BYTES: usize = 64 << 10;
 
-/// The hub's end of a connection's queue. The connection ends when it is dropped, after what it holds is written.
+/// The hub's end of a connection's queue. Dropping it closes the connection, after the queued frames are written.
 #[derive(Debug)]
 pub(super) struct Writer {
     queue: mpsc::UnboundedSender<Vec<u8>>,
     waiting: Arc<AtomicUsize>,
     maximum: usize,
-    /// Dropped with the writer: then the connection must end soon, read by its peer or not.
+    /// Dropping this starts the timeout that closes the connection even if the peer does not read.
     _alive: oneshot::Sender<Infallible>,
 }
 
 impl Writer {
-    /// Queues a frame; false when too much waits already and the connection must end.
+    /// Queues a frame. Returns false if the backlog is too large or the connection is closed. The caller must then drop it.
     pub(super) fn send(&self, frame: &FromHub) -> bool {
         let bytes = frame.to_bytes();
         let length = bytes.len();
@@ -116,7 +115,7 @@ async fn next(reader: &mut BufReader<OwnedReadHalf>) -> Result<ToHub, WireError>
     ToHub::parse(&read_frame(reader).await?)
 }
 
-/// Reads until the connection ends; says why it did.
+/// Reads until the connection ends, and returns the reason.
 async fn read_all(
     id: ConnectionId,
     member: Option<MemberId>,
@@ -136,7 +135,7 @@ async fn read_all(
     }
 }
 
-/// Writes until the hub drops its end or the peer is gone; then shuts the socket, so that the reading side ends too.
+/// Writes until the hub drops its end or the peer is gone. Then shuts the socket down, so that the reading side ends too.
 async fn write_frames(
     write: OwnedWriteHalf,
     mut frames: mpsc::UnboundedReceiver<Vec<u8>>,

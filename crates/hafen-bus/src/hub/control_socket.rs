@@ -1,4 +1,4 @@
-//! The hub's control socket: a request in JSON on a line, and its answer on the next.
+//! The hub's control socket. Each request and each reply is one line of JSON.
 
 use std::time::Duration;
 
@@ -10,10 +10,9 @@ use tokio::task::JoinSet;
 use super::core::Event;
 use crate::control::{ControlReply, LINE_BYTES_MAXIMUM};
 
-/// No more control connections at a time.
 const CONNECTIONS_MAXIMUM: usize = 64;
 
-/// A control connection that says nothing for this long is ended.
+/// A control connection that is idle for this long is closed.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) async fn accept(listener: UnixListener, events: mpsc::Sender<Event>) {

@@ -1,4 +1,4 @@
-//! The hub's one task: the sequencer, the clock, and who is connected.
+//! The hub's central task, which owns the sequencer, the clock and the table of connections.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -13,15 +13,14 @@ use super::connection::Writer;
 use crate::control::{Control, ControlReply, HubStatus, RingStatus};
 use crate::wire::FromHub;
 
-/// A daemon whose connection ended is declared gone after this time, unless its host is gone too by then: when the
-/// power of a host is cut, nobody would have seen its daemon die first.
+/// A disconnected daemon is reported as gone after this time, unless its host is gone by then too. After a real power cut, no
+/// member would see the daemon die before its host.
 const PROCESS_GONE_GRACE_MS: u64 = 15;
 
-/// Names a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ConnectionId(pub(super) u64);
 
-/// What the connections tell the hub's task.
+/// An event from a connection to the central task.
 #[derive(Debug)]
 pub(super) enum Event {
     RingOpened { id: ConnectionId, host: HostId, writer: Writer },
@@ -37,7 +36,6 @@ struct Connection {
     writer: Writer,
 }
 
-/// The hub's state.
 #[derive(Debug)]
 pub(super) struct Core {
     sequencer: Sequencer,
@@ -47,7 +45,7 @@ pub(super) struct Core {
     events: mpsc::Receiver<Event>,
     rings: BTreeMap<HostId, Connection>,
     processes: BTreeMap<MemberId, Connection>,
-    /// Daemons whose connection has ended, and when they are declared gone.
+    /// Disconnected daemons, each with the time at which it is reported as gone.
     ending: BTreeMap<MemberId, u64>,
 }
 
@@ -136,7 +134,7 @@ impl Core {
         writer.send(&FromHub::Accepted);
         if let Some(former) = self.rings.insert(host, Connection { id, writer }) {
             former.writer.send(&FromHub::Refused("the host has opened another ring connection".to_owned()));
-            // The host has booted again before the end of its former life was seen.
+            // The host has rebooted before its old connection was seen to close.
             self.host_down(host);
         }
         tracing::info!(%host, "the host is in the ring");
@@ -170,7 +168,7 @@ impl Core {
         }
     }
 
-    /// A host is gone, with all of its connections but a new ring connection.
+    /// Reports a host as down, and closes its daemons' connections. A new ring connection is kept.
     fn host_down(&mut self, host: HostId) {
         self.ending.retain(|member, _| member.host != host);
         let members: Vec<MemberId> = self.processes.keys().filter(|m| m.host == host).copied().collect();

@@ -1,7 +1,7 @@
 //! The lab's hub: the seeded sequencer with a real clock, behind Unix sockets.
 //!
-//! One task owns the sequencer. Each connection has a reading task, which waits when the hub is busy, and a writing
-//! task with a bounded queue: who does not read is disconnected, and never holds up the others.
+//! One task owns the sequencer. Each connection has a reader, which waits while the hub is busy, and a writer with a bounded
+//! queue. A daemon that does not read is disconnected, so it never blocks the others.
 
 mod connection;
 mod control_socket;
@@ -17,29 +17,28 @@ use tokio::task::JoinSet;
 
 use crate::control::{Control, ControlReply};
 
-/// Events that wait for the hub's task; a reading task that finds the queue full waits.
+/// Capacity of the central task's event queue. Readers wait while it is full.
 const EVENTS_MAXIMUM: usize = 64;
 
-/// Bytes that may wait for one slow reader before it is disconnected (192 MiB).
+/// Default limit of the backlog for one connection (192 MiB). A slower reader is disconnected.
 pub const WRITER_BYTES_MAXIMUM: usize = 192 << 20;
 
-/// How the hub runs.
 #[derive(Debug, Clone)]
 pub struct HubSettings {
-    /// Where hosts and daemons connect.
+    /// The socket for hosts and daemons.
     pub socket: PathBuf,
-    /// Where people and tests connect.
+    /// The control socket, for users and tests.
     pub control: PathBuf,
-    /// What the sequencer may do. `first_ring_sequence` is replaced by the time in milliseconds, so that rings of
-    /// a hub that was started again are later than those of the one before.
+    /// `first_ring_sequence` is replaced by the time in milliseconds, so that a restarted hub's rings are newer than the previous
+    /// hub's.
     pub sequencer: Settings,
     /// The sequencer's seed.
     pub seed: u64,
-    /// Bytes that may wait for one slow reader; `WRITER_BYTES_MAXIMUM` if there is no reason for less.
+    /// Limit of the backlog for one connection. Usually `WRITER_BYTES_MAXIMUM`.
     pub writer_bytes_maximum: usize,
 }
 
-/// A running hub. It ends, and its sockets are removed, when this is dropped.
+/// A running hub. Dropping it stops the hub and removes its sockets.
 #[derive(Debug)]
 pub struct Hub {
     tasks: JoinSet<()>,
@@ -51,7 +50,7 @@ impl Hub {
     /// Starts a hub as tasks of the current tokio runtime.
     ///
     /// # Errors
-    /// When a socket cannot be made, or another hub answers on it.
+    /// If a socket cannot be bound, or another hub is listening on it.
     pub async fn start(mut settings: HubSettings) -> io::Result<Hub> {
         settings.sequencer.first_ring_sequence = core::wall_ms();
         let listener = listen(&settings.socket).await?;
@@ -65,12 +64,12 @@ impl Hub {
         Ok(Hub { tasks, events, sockets })
     }
 
-    /// Does what the control socket does.
+    /// Handles a request as if it came from the control socket.
     pub async fn control(&self, control: Control) -> ControlReply {
         ask(&self.events, control).await
     }
 
-    /// Waits until the hub ends by itself, which is a fault.
+    /// Waits until one of the hub's tasks ends, which happens only on a fault.
     pub async fn ended(&mut self) {
         self.tasks.join_next().await;
     }
@@ -93,7 +92,7 @@ async fn ask(events: &mpsc::Sender<core::Event>, control: Control) -> ControlRep
     reply.await.unwrap_or_else(|_| gone())
 }
 
-/// Binds a socket; one that is left over from a dead hub is replaced.
+/// Binds a socket, replacing a stale one that a dead hub left behind.
 async fn listen(path: &Path) -> io::Result<UnixListener> {
     if UnixStream::connect(path).await.is_ok() {
         let message = format!("another hub answers on {}", path.display());

@@ -1,4 +1,4 @@
-//! The engine `local` passes the contract's tests over real sockets.
+//! Runs the bus conformance tests against the `local` engine, over real sockets.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ fn hosts() -> BTreeSet<HostId> {
     (1..=HOSTS).map(HostId).collect()
 }
 
-/// The worst, but quicker, and nothing lost that a script waits for.
+/// Worst-case settings with shorter delays, and without message loss, since the scripts wait for their messages.
 fn quick_worst() -> Settings {
     Settings {
         stall_delay: Span::between(5, 50),

@@ -1,4 +1,4 @@
-//! The engine `corosync` passes the contract's tests over real Corosyncs, each in namespaces of its own.
+//! Runs the bus conformance tests against the `corosync` engine, with each real Corosync in its own namespaces.
 #![cfg(feature = "corosync")]
 
 mod failures;
@@ -24,7 +24,7 @@ fn script(name: &str) {
     }
 }
 
-/// Each script is a test of its own, and none is forgotten.
+/// Defines one test per conformance script, and a test that no script is missing.
 macro_rules! scripts {
     ($($name:ident),*) => {
         $(#[test] fn $name() { script(stringify!($name)); })*

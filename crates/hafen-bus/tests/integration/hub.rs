@@ -13,7 +13,7 @@ use hafen_bus::wire::{FRAME_BYTES_MAXIMUM, FromHub, ToHub};
 use hafen_bus::{Bus, BusError, EngineSettings};
 use hafen_protocol::{Delivery, HostId, MemberId, Transmission, View};
 
-/// Longer than anything here takes; only a hang reaches it.
+/// Timeout of every wait. Only a hang reaches it.
 const PATIENCE: Duration = Duration::from_secs(20);
 
 async fn until<T>(bus: &mut Bus, mut wanted: impl FnMut(Delivery) -> Option<T>) -> T {
@@ -209,7 +209,7 @@ fn who_has_left_gets_nothing_more_and_a_full_queue_says_so() {
     });
 }
 
-/// Prints the time of a multicast's round trip; asserts only that all came back.
+/// Prints the round-trip time of multicasts. Asserts only that all are delivered.
 #[test]
 fn round_trips() {
     const ROUNDS: usize = 500;

@@ -1,4 +1,4 @@
-//! Whose rights the requests of a connection have, and whether a stream still has them.
+//! Determines the user whose rights apply to a connection's requests, and rechecks those rights for open streams.
 
 use std::path::Path;
 use std::time::Duration;
@@ -10,12 +10,12 @@ use hafen_sys::tickets;
 use super::{GROUP, Surroundings};
 use crate::users::{self, Peer};
 
-/// How long a stream may outlive the right to it.
+/// Interval at which the right to an open stream is rechecked.
 pub(super) const RIGHTS_INTERVAL: Duration = Duration::from_secs(15);
 
-/// The process at the other end.
+/// The identity of the client process.
 pub(super) enum Caller {
-    /// Root or `hacluster`, which may act for anybody.
+    /// Root or `hacluster`, which may act for any user.
     Root,
     /// The web console's server, which may act for users with a ticket. A connection keeps its user, so that a long job outlasts a log-out.
     Console {
@@ -41,7 +41,7 @@ impl Caller {
         }
     }
 
-    /// The user whose rights count if the caller names one. `None` has all rights.
+    /// Returns the user whose rights apply when the caller asks to act as `name`. `None` means all rights.
     async fn acting_as(&mut self, name: &str) -> Result<Option<User>, Failure> {
         match self {
             Self::Root => {}
@@ -81,7 +81,7 @@ impl Caller {
     }
 }
 
-/// Checks that a user could still open a stream, and returns the user with the present groups.
+/// Checks that a user would still be allowed to open a stream, and returns the user with the current groups.
 pub(super) async fn recheck(
     peer: Peer,
     before: &User,
@@ -114,8 +114,8 @@ pub(super) async fn until_refused(
     }
 }
 
-/// Whether the system's tables had a user in the group, and have not any more. A process may have the group without them:
-/// then the kernel has let it in, and they say nothing.
+/// Whether the system's group database listed the user in [`GROUP`] before, and does not any more. A process can have the group
+/// without such an entry. The kernel has admitted it then, so a missing entry alone proves nothing.
 fn left_group(before: &User, now: &User) -> bool {
     let is_in = |user: &User| user.groups.iter().any(|group| group == GROUP);
     is_in(before) && !is_in(now)

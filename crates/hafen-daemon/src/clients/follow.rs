@@ -1,4 +1,4 @@
-//! The stream of events: to a client that may read them, for as long as it may.
+//! Streams events to a client, for as long as it has the right to read them.
 
 use std::io;
 
@@ -13,26 +13,26 @@ use super::incoming::Incoming;
 use super::{Surroundings, send};
 use crate::users::Peer;
 
-/// Events that are sent at a time.
+/// Number of events in one batch.
 const EVENTS_PER_TURN: usize = 64;
-/// Events after which the configuration may be another one, and with it the lists of who may do what.
+/// Kinds of events after which the configuration, and so the ACLs, may have changed.
 const MAY_CHANGE_RIGHTS: [&str; 5] = ["change", "conflict", "coordinator", "joined", "view"];
 
 /// A client that reads events.
 pub(super) struct Follower {
     /// The number of its request.
     pub(super) number: u64,
-    /// Whether it wants those that are still to come.
+    /// Whether the client also wants future events.
     pub(super) follow: bool,
-    /// Nothing: one whom no access control list restricts.
+    /// `None` if no ACL applies.
     pub(super) user: Option<User>,
     pub(super) peer: Peer,
     pub(super) surroundings: Surroundings,
 }
 
 impl Follower {
-    /// Sends events until there are no more, or, to one that follows, until it is gone or has lost the right to them. A slow
-    /// client slows only itself; what it misses in the meantime it sees from the numbers.
+    /// Sends the logged events. With `follow`, continues until the client is gone or has lost the right to them. A slow client
+    /// slows only itself, and can detect missed events from their numbers.
     pub(super) async fn send(
         mut self,
         after: Option<u64>,
@@ -42,7 +42,7 @@ impl Follower {
         let number = self.number;
         let mut last = after.unwrap_or(0);
         let mut look = Instant::now() + RIGHTS_INTERVAL;
-        // The latest event when the right was last looked at.
+        // Number of the latest event at the last check of the rights.
         let mut judged = *self.surroundings.latest.borrow();
         loop {
             let latest = *self.surroundings.latest.borrow_and_update();
@@ -69,14 +69,14 @@ impl Follower {
             }
             tokio::select! {
                 changed = self.surroundings.latest.changed() => changed.map_err(|_| io::ErrorKind::BrokenPipe)?,
-                // Whatever the client says here, it does not want more events.
+                // Any input from the client ends the stream.
                 () = incoming.stirs() => return Ok(()),
                 () = sleep_until(look), if self.user.is_some() => {}
             }
         }
     }
 
-    /// Whether the user has the right that he had at the beginning.
+    /// Checks that the user still has the right to read events.
     async fn still_may(&mut self) -> Result<(), Failure> {
         let Some(before) = &self.user else { return Ok(()) };
         let body = Request::Events { after: None, follow: true };

@@ -1,4 +1,4 @@
-//! What a client sends: lines, of which an unfinished one may take neither for ever nor all memory.
+//! Reads a client's requests, one per line. An incomplete line is limited in both time and memory.
 
 use std::time::Duration;
 
@@ -8,37 +8,37 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::quotas::{Memory, busy};
 
-/// The longest request, in bytes: a configuration of 25,000 resources fits.
+/// Size limit of a request. A configuration of 25,000 resources fits.
 pub(crate) const REQUEST_BYTES_MAXIMUM: usize = 64 << 20;
-/// How long a request may take from its first byte to its last.
+/// Timeout from a request's first byte to its last.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long a client may go on sending after it was refused.
+/// Time that a refused client may keep sending.
 const REFUSED_TIMEOUT: Duration = Duration::from_secs(2);
-/// Where in a request its number stands.
+/// The text that precedes a request's number.
 const NUMBER: &[u8] = br#"{"number":"#;
 
 /// The requests of a connection.
 pub(super) struct Incoming<R> {
     reader: BufReader<R>,
     line: Vec<u8>,
-    /// When an unfinished line must be whole.
+    /// Deadline of the incomplete line.
     due: Option<Instant>,
-    /// How long a line may take.
+    /// Timeout for one line.
     limit: Duration,
     memory: Memory,
 }
 
-/// A line, with the memory that it counts for.
+/// A line, with its share of the user's memory quota.
 pub(super) struct Line {
     pub(super) bytes: Vec<u8>,
     pub(super) memory: Memory,
 }
 
-/// Why no line comes.
+/// The reason why no further line can be read.
 pub(super) enum Ended {
-    /// The client is gone, or broke off within a line.
+    /// The client has disconnected, possibly in the middle of a line.
     Gone,
-    /// It wants too much.
+    /// The client has exceeded a limit.
     Refused(Failure),
 }
 
@@ -47,7 +47,7 @@ impl<R: AsyncRead + Unpin> Incoming<R> {
         Self { reader: BufReader::new(reader), line: Vec::new(), due: None, limit: REQUEST_TIMEOUT, memory }
     }
 
-    /// The next line. What has come of it stays when the future is dropped.
+    /// Reads the next line. Cancel safe: a partial line is kept.
     pub(super) async fn line(&mut self) -> Result<Line, Ended> {
         loop {
             let read = match self.due {
@@ -88,17 +88,17 @@ impl<R: AsyncRead + Unpin> Incoming<R> {
         }
     }
 
-    /// What comes after the last line, as it comes.
+    /// Returns the raw stream after the last line.
     pub(super) fn into_rest(self) -> BufReader<R> {
         self.reader
     }
 
-    /// Waits until the client is gone or says anything more.
+    /// Waits until the client disconnects or sends more data.
     pub(super) async fn stirs(&mut self) {
         let _ = self.reader.fill_buf().await;
     }
 
-    /// The number of the request that has begun; where none has, of the one that comes next. 0 where it cannot be told.
+    /// Returns the number of the partly read request, or else of the next one. 0 if it cannot be determined.
     pub(super) async fn number(&mut self) -> u64 {
         if self.line.is_empty() {
             match timeout(REFUSED_TIMEOUT, self.reader.fill_buf()).await {
@@ -110,7 +110,7 @@ impl<R: AsyncRead + Unpin> Incoming<R> {
         }
     }
 
-    /// Lets a client that was refused say what it has to say, so that it comes to read why.
+    /// Discards a refused client's remaining input, so that it finishes writing and reads the reason.
     pub(super) async fn ignore(&mut self) {
         self.line = Vec::new();
         self.memory = self.memory.another();
@@ -122,12 +122,12 @@ impl<R: AsyncRead + Unpin> Incoming<R> {
                 self.reader.consume(length);
             }
         };
-        // One that goes on and on is cut off.
+        // The timeout cuts off a client that keeps sending.
         let _ = timeout(REFUSED_TIMEOUT, rest).await;
     }
 }
 
-/// The number of a request of which only the beginning is there.
+/// Parses a request's number from its first bytes.
 fn number_of(beginning: &[u8]) -> u64 {
     let rest = beginning.strip_prefix(NUMBER).unwrap_or_default();
     let digits = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
@@ -157,7 +157,7 @@ mod tests {
         let mut incoming = Incoming { limit, ..Incoming::new(server, place.memory()) };
         timeout(limit * 5, incoming.line()).await.err().expect("an idle client is let be");
         client.write_all(b"{\"number\":3,").await.expect("written");
-        // The future is dropped again and again, as where answers are sent meanwhile.
+        // Cancel the future repeatedly, as happens when replies are sent meanwhile.
         let mut ended = None;
         for _ in 0..1000 {
             ended = timeout(limit / 10, incoming.line()).await.ok();

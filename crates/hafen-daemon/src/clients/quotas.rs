@@ -1,30 +1,30 @@
-//! What each user may take of the daemon: connections, and memory for requests and answers. Root has places of its own.
+//! Per-user quotas for connections, and for the memory of requests and replies. Some connections are reserved for root.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use hafen_protocol::client::Failure;
 
-/// Connections at the same time.
+/// Limit of concurrent connections.
 pub(crate) const CONNECTIONS_MAXIMUM: usize = 128;
-/// Of these, only root gets the last ones.
+/// Number of connections that are reserved for root.
 pub(crate) const CONNECTIONS_FOR_ROOT: usize = 32;
-/// Connections of one other user.
+/// Limit of connections for each user other than root.
 pub(crate) const CONNECTIONS_PER_USER_MAXIMUM: usize = 32;
-/// Bytes of one other user's requests and answers that are under way, over all connections: a request and an answer of the
-/// greatest length.
+/// Limit of a non-root user's pending requests and replies, over all connections. It fits one request and one reply of the
+/// maximum size.
 pub(crate) const BYTES_PER_USER_MAXIMUM: usize = 128 << 20;
-/// What a request takes beside its own bytes, about.
+/// Estimated memory that a request needs besides its own bytes.
 const REQUEST_OVERHEAD_BYTES: usize = 1024;
 
-/// Who has how much.
+/// Tracks each user's connections and memory.
 #[derive(Clone, Default)]
 pub(crate) struct Quotas(Arc<Mutex<Taken>>);
 
 #[derive(Default)]
 struct Taken {
     connections: usize,
-    /// By the user's number; without root.
+    /// Keyed by UID. Root is not tracked.
     users: BTreeMap<u32, Share>,
 }
 
@@ -39,7 +39,7 @@ impl Quotas {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes a place for a connection. `None` as the user is root, or who runs this daemon.
+    /// Reserves a connection slot. `user` is `None` for root and for the user that runs the daemon.
     pub(crate) fn connect(&self, user: Option<u32>) -> Result<Place, Failure> {
         let mut taken = self.taken();
         let all = taken.connections;
@@ -64,26 +64,26 @@ impl Quotas {
 }
 
 impl Quotas {
-    /// The memory of somebody who has no place: nothing is kept of what he says.
+    /// Returns an account without a limit, for a refused client. None of its input is kept.
     pub(super) fn outside(&self) -> Memory {
         Memory { quotas: self.clone(), user: None, bytes: 0 }
     }
 }
 
-/// What to tell somebody who wants too much.
+/// Builds the failure for a client that exceeds a limit.
 pub(super) fn busy(message: String) -> Failure {
     let mend = "End programs of yours that you do not need, or try again later".to_owned();
     Failure { kind: "busy".to_owned(), message, mend }
 }
 
-/// The place of a connection, until it is dropped.
+/// A connection slot, released on drop.
 pub(crate) struct Place {
     quotas: Quotas,
     user: Option<u32>,
 }
 
 impl Place {
-    /// Nothing yet of the user's memory.
+    /// Returns an empty memory account for the slot's user.
     pub(crate) fn memory(&self) -> Memory {
         Memory { quotas: self.quotas.clone(), user: self.user, bytes: 0 }
     }
@@ -109,7 +109,7 @@ impl Taken {
     }
 }
 
-/// Memory that counts as a user's, until it is dropped.
+/// Memory that counts against a user's quota until it is dropped.
 pub(crate) struct Memory {
     quotas: Quotas,
     user: Option<u32>,
@@ -117,7 +117,7 @@ pub(crate) struct Memory {
 }
 
 impl Memory {
-    /// Takes more. The error says that the user has too much.
+    /// Adds `bytes` to the account. Fails if that exceeds the user's quota.
     pub(crate) fn take(&mut self, bytes: usize) -> Result<(), Failure> {
         let Some(user) = self.user else { return Ok(()) };
         let more = if self.bytes == 0 { bytes + REQUEST_OVERHEAD_BYTES } else { bytes };
@@ -134,7 +134,7 @@ impl Memory {
         Ok(())
     }
 
-    /// Nothing yet, for something else of the same user.
+    /// Returns another, empty account for the same user.
     pub(crate) fn another(&self) -> Memory {
         Memory { quotas: self.quotas.clone(), user: self.user, bytes: 0 }
     }

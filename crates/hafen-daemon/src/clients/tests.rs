@@ -7,7 +7,7 @@ use super::quotas::CONNECTIONS_MAXIMUM;
 use super::*;
 use crate::log::EventLog;
 
-/// Nothing here takes as long, unless it hangs.
+/// A timeout that only a hung test reaches.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 #[test]
@@ -21,7 +21,7 @@ fn event(kind: &str) -> Event {
     Event { wall_ms: 1, host: "host1".to_owned(), kind: kind.to_owned(), ..Event::default() }
 }
 
-/// A log, what connections reach with it, and what they ask.
+/// Returns an event log, the connections' shared state, and the channel of their requests.
 fn surroundings(folder: &Path) -> (EventLog, Surroundings, mpsc::Receiver<ClientEvent>) {
     let log = EventLog::open(folder).expect("a log");
     let (events, latest) = log.reader();
@@ -39,7 +39,7 @@ async fn who_gets_no_connection_is_told_why() {
     tokio::spawn(accept(UnixListener::bind(&socket).expect("a socket"), quotas.clone(), surroundings));
     let places: Vec<Place> =
         (0..CONNECTIONS_MAXIMUM).map(|_| quotas.connect(None).expect("a place")).collect();
-    // A short request, and one that is longer than what a socket holds.
+    // A short request, and one that exceeds the socket's buffer.
     for (length, is_crowded) in [(10, false), (2_000_000, false), (10, true), (2_000_000, true)] {
         let connect = |_| std::os::unix::net::UnixStream::connect(&socket).expect("a connection");
         let _silent: Vec<_> = (0..if is_crowded { REFUSALS_MAXIMUM } else { 0 }).map(connect).collect();
@@ -79,7 +79,7 @@ async fn events_end_with_the_right_to_them() {
     );
     log.add(event("result"));
     assert!(matches!(next().await, Reply::Event(event) if event.number == 2));
-    // The lists changed, and grant it still; then they do not.
+    // After the first change the ACLs still grant the right. After the second they do not.
     for granted in [true, false] {
         log.add(event("change"));
         let Some(ClientEvent::MayAsk { answer, .. }) = asked.recv().await else { panic!("it is asked") };

@@ -1,4 +1,4 @@
-//! Delivering one message to one target. Test messages and real ones both go through [`deliver`].
+//! Delivers one alert to one target. Test messages and real ones both go through [`deliver`].
 
 use std::io::ErrorKind;
 use std::process::Command;
@@ -12,18 +12,18 @@ use super::{mail, payload, program};
 use crate::alerts::{network_user, user};
 
 const TIME_LIMIT: Duration = Duration::from_secs(30);
-/// Less than that, so that curl says what it waited for.
+/// Less than [`TIME_LIMIT`], so that curl times out first and reports what it waited for.
 const CURL_SECONDS: &str = "25";
 const ERROR_CHARS_MAXIMUM: usize = 300;
 const SENDMAIL: &str = "/usr/sbin/sendmail";
-/// Curl reads its configuration, which has the secrets, from standard input. It prints nothing, so the file with the payload
-/// takes the place of standard output.
+/// The path from which curl reads the payload. Its standard input carries the configuration, with the secrets. It prints nothing,
+/// so the payload file is passed as standard output.
 const PAYLOAD: &str = "/proc/self/fd/1";
 
 /// Delivers a message, and blocks for up to 30 s.
 ///
 /// # Errors
-/// The cause in one line, without secrets.
+/// The cause in one line, with secrets masked.
 pub fn deliver(target: &Target, message: &Message) -> Result<(), String> {
     let result = match &target.transport {
         Transport::Mail(settings) => send_mail(settings, message),
@@ -36,13 +36,13 @@ pub fn deliver(target: &Target, message: &Message) -> Result<(), String> {
     })
 }
 
-/// Delivers a message for another host, to the target of this name.
+/// Delivers a message on behalf of another host, to the target with this name.
 pub(crate) fn deliver_for_peer(cib: &Cib, name: &str, message: &Message) -> Result<(), String> {
     let found = configured(cib).into_iter().find(|one| one.name == name).ok_or("the target was removed")?;
     deliver(&found.target?, message)
 }
 
-/// Runs a program that must succeed, and returns its standard error. `remedy` is for a program that is missing.
+/// Runs a program that must succeed, and returns its standard error. `remedy` is the hint for a missing program.
 fn run(command: Command, user: Option<(u32, u32)>, input: &str, remedy: &str) -> Result<String, String> {
     let name = command.get_program().to_string_lossy().into_owned();
     match program::run(command, user, input, TIME_LIMIT) {
@@ -71,7 +71,7 @@ fn run_command(path: &str, message: &Message) -> Result<(), String> {
     run(command, user(), &format!("{json}\n"), "install it, and its interpreter, on every host").map(drop)
 }
 
-/// The user that runs curl. A target whose CA file only `hacluster` can read must keep working.
+/// Returns the user that runs curl. Falls back to `hacluster` if the unprivileged account cannot read the target's CA file.
 fn curl_user(ca_file: Option<&str>) -> Option<(u32, u32)> {
     let is_readable = |path| {
         let mut test = program::command("test");
@@ -126,7 +126,7 @@ fn send_mail(settings: &Mail, message: &Message) -> Result<(), String> {
         command.arg("--").args(&settings.to);
         return run(command, user(), &text, "install a mail server such as postfix, or use --smtp").map(drop);
     };
-    // The path of the URL is the name for EHLO.
+    // curl uses the URL's path as the name for EHLO.
     let url = format!("{}/{host}", smtp.url());
     let login = smtp.login.as_ref().map(|(user, password)| format!("{user}:{password}"));
     let mut options = vec![("url", url.as_str()), ("upload-file", PAYLOAD), ("mail-from", &from)];

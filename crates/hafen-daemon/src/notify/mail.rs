@@ -1,14 +1,14 @@
-//! A message as a mail (RFC 5322) in 7-bit text.
+//! Formats an alert as an email (RFC 5322) in 7-bit text.
 
 use hafen_operations::alerts::Message;
 use jiff::Timestamp;
 
-/// Characters before a soft line break; an encoded byte and the break itself still fit into 76.
+/// Line length before a soft line break. One more encoded byte and the break still fit into 76 characters.
 const LINE_CHARS: usize = 72;
-/// The same for an encoded word in a header, where one character takes up to 12.
+/// Length at which an encoded word in a header is split. One more character can add up to 12.
 const WORD_CHARS: usize = 40;
 
-/// The mail, with `\n` as line end.
+/// Returns the email, with `\n` as the line ending.
 pub(super) fn compose(message: &Message, from: &str, to: &[String]) -> String {
     let time = i64::try_from(message.time_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
     let domain = from.split_once('@').map_or("localhost", |(_, domain)| domain);
@@ -29,7 +29,7 @@ pub(super) fn compose(message: &Message, from: &str, to: &[String]) -> String {
     format!("{}\n\n{}", headers.join("\n"), quoted_printable(&message.body))
 }
 
-/// The value of a header, in encoded words (RFC 2047) unless it is plain ASCII.
+/// Encodes a header value as encoded words (RFC 2047), unless it is plain ASCII.
 fn header(text: &str) -> String {
     if text.bytes().all(|byte| matches!(byte, b' '..=b'~')) && !text.contains("=?") {
         return text.to_owned();

@@ -1,4 +1,4 @@
-//! What a webhook is sent. Some receivers take only their own fields, and are known by their address.
+//! Builds the JSON payload of a webhook. Some services accept only their own fields, and are recognised by their URL.
 
 use hafen_operations::alerts::{Message, Severity, Webhook};
 use serde_json::{Value, json};
@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 /// Discord refuses longer messages.
 const DISCORD_CHARS_MAXIMUM: usize = 2000;
 
-/// The message with the field `text`, in which Slack and Mattermost take `&`, `<` and `>` for markup.
+/// Returns the message with an extra field `text`. `&`, `<` and `>` are escaped in it, because Slack and Mattermost treat them as
+/// markup.
 pub(super) fn plain(message: &Message) -> Value {
     let mut value = json!(message);
     let text = format!("{}\n\n{}", message.subject, message.body);
@@ -34,7 +35,7 @@ pub(super) fn for_webhook(hook: &Webhook, message: &Message) -> Value {
         let priority = if message.severity == Severity::Critical { 8 } else { 4 };
         value = json!({ "title": message.subject, "message": message.body, "priority": priority });
     } else if is_in(&["logic.azure.com", "api.powerplatform.com", "webhook.office.com"]) {
-        // A TextRun is not read as Markdown. Workflows other than those of Teams keep the usual fields.
+        // A TextRun is not parsed as Markdown. The usual fields stay, for workflows other than Teams.
         let block = |text: &str, weight: &str| json!({ "type": "RichTextBlock", "inlines": [{ "type": "TextRun", "text": text, "weight": weight }] });
         let lines = message.body.lines().filter(|line| !line.is_empty()).map(|line| block(line, "Default"));
         let body: Vec<Value> = std::iter::once(block(&message.subject, "Bolder")).chain(lines).collect();

@@ -1,4 +1,4 @@
-//! Running a program that delivers a message: unprivileged, with a time limit, and without files on a disk that may be full.
+//! Runs a program that delivers an alert: unprivileged, with a timeout, and without files on a disk that may be full.
 
 use std::fs::File;
 use std::io::{self, Read, Seek, Write};
@@ -10,10 +10,10 @@ use hafen_sys::{CommandHooks, Signal};
 use rustix::fs::{MemfdFlags, memfd_create};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// How much of a program's standard error is kept, and read at once.
+/// Limit of a program's captured standard error, and the size of one read.
 const ERROR_BYTES_MAXIMUM: usize = 64 << 10;
 
-/// A command with the environment of all deliveries.
+/// Builds a command with the minimal environment for deliveries.
 pub(super) fn command(program: &str) -> Command {
     let mut command = Command::new(program);
     command.env_clear().env("PATH", hafen_agents::TOOL_PATH).env("LC_ALL", "C.UTF-8");
@@ -21,7 +21,7 @@ pub(super) fn command(program: &str) -> Command {
     command
 }
 
-/// A file in memory with this content.
+/// Creates an in-memory file with this content.
 pub(super) fn memory_file(text: &str) -> io::Result<File> {
     let mut file = File::from(memfd_create("alert", MemfdFlags::CLOEXEC)?);
     file.write_all(text.as_bytes())?;
@@ -39,7 +39,7 @@ pub(super) fn run(
     let (mut reader, writer) = io::pipe()?;
     rustix::io::ioctl_fionbio(&reader, true)?;
     if let Some((uid, gid)) = user {
-        // Scripts open /dev/stderr.
+        // Scripts may reopen /dev/stderr, so the user must own the pipe.
         std::os::unix::fs::fchown(&writer, Some(uid), Some(gid))?;
         command.uid(uid).gid(gid);
     }
@@ -54,7 +54,7 @@ pub(super) fn run(
             return Ok((status, String::from_utf8_lossy(&said).into_owned()));
         }
         if Instant::now() >= deadline {
-            // The program may have left its group.
+            // The program may have left its process group, so it is also killed directly.
             let _ = hafen_sys::kill_group(child.id(), Signal::KILL);
             child.kill()?;
             child.wait()?;

@@ -19,15 +19,15 @@ use super::deliver;
 use crate::config::DaemonConfig;
 use crate::{clock, private};
 
-/// Items that wait for the worker, and events that wait for the loop.
+/// Capacities of the queues to the worker and to the event loop.
 const ITEMS_MAXIMUM: usize = 4096;
 const EVENTS_MAXIMUM: usize = 256;
-/// So many other hosts try a delivery.
+/// Number of other hosts that retry a failed delivery.
 const OTHER_HOSTS_MAXIMUM: usize = 2;
 const STEP_INTERVAL: Duration = Duration::from_secs(1);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What the worker is told.
+/// A message to the worker.
 pub(super) enum Item {
     Targets(Vec<Configured>),
     Input(Input),
@@ -51,8 +51,8 @@ pub(super) fn start(config: &DaemonConfig) -> io::Result<(SyncSender<Item>, Rece
     Ok((items, logged))
 }
 
-/// Has the next hosts try a delivery that has failed here, one after the other. A command may have done part of its work, and is not
-/// run elsewhere.
+/// Asks other hosts, one after the other, to retry a delivery that failed here. A command is not retried elsewhere, because it
+/// may have done part of its work.
 fn through_others(socket: &Path, target: &Target, message: &Message) -> Option<()> {
     if matches!(target.transport, Transport::Command(_)) {
         return None;
@@ -89,7 +89,7 @@ impl Worker {
                 };
                 notifier.handle(clock::now(), input);
             }
-            // The picture is never older than the time at which it is judged.
+            // Read the clock first, so that the snapshot is never older than `now`.
             let now = clock::now();
             let picture = if notifier.wants_picture(now) { self.look() } else { None };
             for output in notifier.step(now, picture.as_ref()) {
@@ -107,7 +107,7 @@ impl Worker {
         seen.ok().map(|(picture, _)| picture)
     }
 
-    /// Returns the result of a delivery that could not begin.
+    /// Executes an output of the notifier. Returns the failed result of a delivery that could not start.
     fn carry_out(&self, output: Output) -> Option<Input> {
         match output {
             Output::Save(saved) => {
@@ -132,7 +132,7 @@ impl Worker {
                     tracing::warn!("{text}");
                 }
                 let (wall_ms, host, kind) = (clock::now().wall_ms, self.host.clone(), kind.to_owned());
-                // A loop that is this far behind must not hold up deliveries.
+                // Drop the event if the queue is full: a lagging event loop must not block deliveries.
                 let _ = self.events.try_send(Event {
                     wall_ms,
                     host,
@@ -158,7 +158,7 @@ impl Worker {
         started.map(drop).map_err(|error| format!("cannot start a thread: {error}"))
     }
 
-    /// Syncs the file: a host without quorum is about to lose power.
+    /// Saves the notifier's state and syncs it, since a host without quorum is about to lose power.
     fn save(&self, saved: &Saved) -> io::Result<()> {
         let new = self.file.with_extension("new");
         let mut file = private::create(&new)?;

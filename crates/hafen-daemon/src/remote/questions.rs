@@ -1,5 +1,5 @@
-//! What agents and users on a remote node ask the cluster. The node calls nobody: a question travels in a host's call, so outside of
-//! an operation it waits for the next monitor.
+//! Relays the requests of agents and users on a remote node to the cluster. The node opens no connections, so a request travels
+//! in a host's call. Outside of an operation, it waits for the next monitor.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -13,23 +13,22 @@ use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{Mutex, mpsc, oneshot};
 use tokio::time::{Duration, timeout};
 
-/// Questions that wait for a call, at most.
+/// Limit of requests that wait for a call.
 const QUESTIONS_MAXIMUM: usize = 64;
-/// No request is longer, in bytes.
 const REQUEST_BYTES_MAXIMUM: u64 = 1 << 20;
-/// How long a call that has carried a question waits for the next one: a command asks several.
+/// Time that a call waits for a further request after relaying one, because a command sends several.
 const NEXT_QUESTION: Duration = Duration::from_millis(200);
-/// So many of these a call carries after its own answer is known.
+/// Limit of requests that a call relays after its own result is known.
 const LATE_QUESTIONS_MAXIMUM: usize = 8;
 
 type Question = (Request, oneshot::Sender<Reply>);
 
-/// The questions that wait. Any call takes them.
+/// The queue of waiting requests. Any call may relay them.
 #[derive(Clone)]
 pub(super) struct Questions(Arc<Mutex<mpsc::Receiver<Question>>>);
 
 impl Questions {
-    /// Listens where a host's daemon does, for root alone.
+    /// Listens on the same socket path as a host's daemon, for root only.
     pub(super) fn listen(socket: &Path) -> io::Result<Self> {
         let _ = fs::remove_file(socket);
         let listener = UnixListener::bind(socket)?;
@@ -50,7 +49,8 @@ impl Questions {
         self.0.lock().await.recv().await
     }
 
-    /// Carries `wish` and questions to the host until the call's answer is known, and then that.
+    /// Relays `wish` (the daemon's own request) and the queued requests to the host until the call's result is known, then sends
+    /// the result.
     pub(super) async fn relay(
         self,
         mut caller: Caller,
@@ -77,7 +77,7 @@ impl Questions {
     }
 }
 
-/// Serves one client, a request at a time.
+/// Serves one client, one request at a time.
 async fn serve(stream: UnixStream, questions: mpsc::Sender<Question>) -> io::Result<()> {
     let (read, mut write) = stream.into_split();
     let mut reader = BufReader::new(read);

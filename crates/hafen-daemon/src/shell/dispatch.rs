@@ -1,11 +1,13 @@
-//! Connects the dispatcher to the node, the executor and clients.
+//! Connects the dispatcher to the node, the executor and clients. The bus is opened only once the executor is connected, because
+//! a member that cannot report its resources would block all others.
 
 use hafen_protocol::client::Failure;
 
 use super::*;
 
 impl Shell {
-    /// Carries out the dispatcher's outputs, and sends its requests. False: the executor's queue has no room for all of them.
+    /// Executes the dispatcher's outputs, and sends its requests. Returns false if the executor's queue has no room for all of
+    /// them.
     pub(super) fn dispatch(&mut self) -> bool {
         while let Some(output) = self.dispatcher.poll_output() {
             match output {
@@ -39,16 +41,16 @@ impl Shell {
         }
     }
 
-    /// The daemon ends for good: where nothing runs here any more, the host may live on without it.
+    /// Disarms the watchdog before the daemon exits, if no other host relies on it. The host then stays up without the daemon.
     pub(super) async fn release_watchdog(&mut self) {
         if self.dispatcher.release_watchdog(&self.node) {
             self.dispatch();
-            // Until the executor has heard it; where it does not, the host is reset, which harms nobody.
+            // Give the executor time to get the request. If it does not, the watchdog resets the host, which is safe.
             tokio::time::sleep(RELEASE_PAUSE).await;
         }
     }
 
-    /// A client wants to know whether the devices would work. A real drill is a fencing that an operator asks for.
+    /// Tests the fence devices for a client. A real drill is an ordinary fencing, requested by the operator.
     pub(super) fn drill(&mut self, request: u64, host: Option<String>, real: bool) {
         let known = |name: &str| self.node.replica().node_by_name(name).is_some();
         let failure = match &host {

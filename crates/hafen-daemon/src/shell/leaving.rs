@@ -1,16 +1,17 @@
-//! How the daemon ends. `SIGTERM` drains the host first. `SIGHUP` is not caught: it ends the daemon at once, and the next one
-//! takes over from the executor, as after a crash.
+//! Shutdown of the daemon. `SIGTERM` drains the host first. `SIGHUP` is not caught: it ends the daemon at once, and the next one
+//! takes over from the executor, as after a crash. The daemon exits successfully only if it was asked to leave. Otherwise the
+//! service manager would not restart it.
 
 use super::*;
 
-/// Who wants this host to leave its cluster, and what came of it.
+/// The requests for this host to leave the cluster, and their outcome.
 #[derive(Debug, Default)]
 pub(super) struct Leaving {
     signalled: bool,
-    /// The requests for it that the node has not answered.
+    /// Shutdown requests that the node has not answered yet.
     unanswered: Vec<u64>,
     done: bool,
-    /// Whether `hafen shutdown --all` was due at the last look.
+    /// Whether `hafen shutdown --all` was due at the last check.
     was_due: bool,
     powers_off: bool,
 }
@@ -31,14 +32,15 @@ impl Leaving {
 }
 
 impl Shell {
-    /// `SIGTERM`: the host's resources are moved away, then the daemon ends.
+    /// Handles `SIGTERM`: the host's resources are moved away, then the daemon exits.
     pub(super) fn leave(&mut self) {
         tracing::info!("draining this host; `hafen status` shows the progress");
         self.leaving = Leaving { signalled: true, ..Leaving::default() };
         self.keep_leaving();
     }
 
-    /// `hafen shutdown --all`. It must be due at two looks in a row, since the hosts are told one after the other.
+    /// Follows `hafen shutdown --all`. It must be due at two checks in a row, since the hosts get the request one after the
+    /// other.
     pub(super) fn follow_shutdown(&mut self) {
         let due = self.node.shutdown_due().map(|wish| wish == hafen_operations::POWER_OFF);
         if std::mem::replace(&mut self.leaving.was_due, due.is_some())
@@ -51,7 +53,7 @@ impl Shell {
         }
     }
 
-    /// Asks again after a refusal: systemd sends its signal only once.
+    /// Sends the shutdown request, and repeats it after a refusal, since systemd sends its signal only once.
     pub(super) fn keep_leaving(&mut self) {
         if self.leaving.signalled && self.leaving.unanswered.is_empty() {
             self.last_request += 1;
@@ -59,7 +61,8 @@ impl Shell {
         }
     }
 
-    /// An end that nobody asked for is an error, so that the service manager starts the next daemon.
+    /// Ends the daemon, and powers the host off if requested. An unrequested exit is an error, so that the service manager
+    /// restarts the daemon.
     pub(super) async fn end(&mut self, reason: String) -> Result<(), DaemonError> {
         self.release_watchdog().await;
         if !self.leaving.done && self.leaving.unanswered.is_empty() {

@@ -1,14 +1,14 @@
-//! How busy the host is, as the kernel tells.
+//! Samples the host's load average.
 
 use std::fs;
 use std::time::Duration;
 
 use hafen_node::api::Input;
 
-/// How often the daemon looks: a level counts when it was found twice.
+/// Interval of the samples. The node accepts a load level after two matching ones.
 pub(super) const LOOK_INTERVAL: Duration = Duration::from_secs(15);
 
-/// The load of the last minute; nothing where the kernel does not tell.
+/// Reads the one-minute load average and the CPU count. `None` if either is unavailable.
 pub(super) fn look() -> Option<Input> {
     let text = fs::read_to_string("/proc/loadavg").ok()?;
     let cores = std::thread::available_parallelism().ok()?;
@@ -18,7 +18,7 @@ pub(super) fn look() -> Option<Input> {
     })
 }
 
-/// `1.25` is 125.
+/// Parses a decimal as hundredths: `1.25` gives 125.
 fn hundredths(number: &str) -> Option<u64> {
     let (whole, part) = number.split_once('.')?;
     let part: u64 = part.get(..2)?.parse().ok()?;

@@ -1,9 +1,9 @@
-//! What the node and the executor are started with.
+//! Builds the startup settings of the node and the executor.
 
 use super::*;
 use crate::config::{BOOT_ID_VARIABLE, WatchdogSettings};
 
-/// How an executor is started. What it must know of the watchdog follows the configured words.
+/// Returns the command that starts an executor. The watchdog options are appended to a configured command too.
 pub(super) fn executor_command(config: &DaemonConfig) -> Result<Vec<String>, DaemonError> {
     let text = |path: &std::path::Path| path.display().to_string();
     let mut command = config.executor_command.clone();
@@ -25,7 +25,7 @@ pub(super) fn executor_command(config: &DaemonConfig) -> Result<Vec<String>, Dae
     Ok(command)
 }
 
-/// Who this run of the daemon is, and what it is told that is not in the CIB.
+/// Returns the identity of this run of the daemon, and the node's settings that are not in the CIB.
 pub(super) fn identity_and_settings(config: &DaemonConfig) -> Result<(Identity, Settings), DaemonError> {
     let own = config.own_id().unwrap_or(HostId(0));
     let named = std::env::var_os(BOOT_ID_VARIABLE).map(std::path::PathBuf::from);
@@ -51,6 +51,6 @@ pub(super) fn identity_and_settings(config: &DaemonConfig) -> Result<(Identity, 
     Ok((Identity { host: own, uname: config.host.clone(), incarnation, boot_id }, settings))
 }
 
-/// What a cluster begins with where nobody gave it anything.
+/// The initial CIB if none is configured.
 const EMPTY_CIB: &str = "<cib crm_feature_set=\"3.20.0\" validate-with=\"pacemaker-4.0\" admin_epoch=\"0\" epoch=\"0\" \
     num_updates=\"0\"><configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>";

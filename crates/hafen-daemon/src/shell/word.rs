@@ -1,9 +1,11 @@
-//! A human's word that a host is off. The fence devices are asked first: what they read counts more.
+//! Checks an operator's confirmation that a host is off. A wrong confirmation would start the host's resources a second time. So
+//! the fence devices are queried first, and the confirmation is refused if one reports that the host has power. `proceed-without`
+//! is also refused while the host list is known to be out of date.
 
 use super::*;
 use hafen_protocol::client::{Failure, FenceCheck};
 
-/// A human's word that waits for what the devices read.
+/// An operator's confirmation that a host is off, while it waits to be checked.
 #[derive(Debug)]
 pub(super) struct Word {
     user: Option<User>,
@@ -16,7 +18,7 @@ impl Word {
     }
 }
 
-/// The host that a request says is off.
+/// Returns the host that a request confirms as off.
 fn said_off(body: &Request) -> Option<&str> {
     match body {
         Request::ConfirmOff { host, .. } | Request::ProceedWithout { host, .. } => Some(host),
@@ -24,12 +26,12 @@ fn said_off(body: &Request) -> Option<&str> {
     }
 }
 
-/// Whether a human's word is to be weighed against what the devices read.
+/// Whether a request confirms that a host is off, and so must be checked against the fence devices.
 pub(super) fn is_word(body: &Request) -> bool {
     said_off(body).is_some()
 }
 
-/// Why a word does not count: a device reads that the host has power.
+/// Returns the refusal if a device reports that the host has power.
 fn contradicted(host: &str, checks: &[FenceCheck]) -> Option<Failure> {
     let check = FenceCheck::contradicting(host, checks)?;
     Some(Failure {
@@ -42,7 +44,7 @@ fn contradicted(host: &str, checks: &[FenceCheck]) -> Option<Failure> {
 }
 
 impl Shell {
-    /// Asks the devices for one host. Where none can be asked, the word counts as it is.
+    /// Queries the fence devices for the confirmed host. If they cannot be queried, the confirmation is accepted unchecked.
     pub(super) fn weigh(&mut self, request: u64, user: Option<User>, body: Request) {
         let permitted = user.as_ref().map_or(Ok(()), |user| self.node.permits(user, &body));
         if let Err(failure) = permitted {
@@ -51,7 +53,7 @@ impl Shell {
         let host = said_off(&body).map(str::to_owned);
         let word = Word { user, body };
         if word.lowers_quorum() && self.place.offers_due().is_some_and(|due| Instant::now() < due) {
-            // The daemon has just started, and a newer host list may be on its way.
+            // The daemon has just started, and a newer host list may still arrive.
             return self.deferred.push((request, word));
         }
         if !self.dispatcher.is_connected() {
@@ -67,11 +69,11 @@ impl Shell {
         }
     }
 
-    /// What devices read for a word; gives the checks back where nobody's word waited for them.
+    /// Accepts or refuses a confirmation, given the devices' results. Returns `checks` if the request was not a confirmation.
     pub(super) fn devices_read(&mut self, request: u64, checks: Vec<FenceCheck>) -> Option<Vec<FenceCheck>> {
         let Some(word) = self.words.remove(&request) else { return Some(checks) };
         if !self.askers.contains_key(&request) {
-            // Who said it has gone, and was told nothing.
+            // The client has gone without a reply, so drop its confirmation.
             return None;
         }
         let host = said_off(&word.body).unwrap_or_default();
@@ -87,7 +89,7 @@ impl Shell {
         None
     }
 
-    /// When the deferred requests are due, if there are any.
+    /// Returns the time at which the deferred requests are due, if there are any.
     pub(super) fn deferred_due(&self) -> Option<Instant> {
         self.place.offers_due().filter(|_| !self.deferred.is_empty())
     }

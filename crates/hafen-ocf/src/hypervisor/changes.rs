@@ -1,7 +1,7 @@
-//! Waits for changes of the disks of the cluster's libvirt guests on this host.
+//! Waits for disk changes of the cluster's libvirt VMs on this host.
 //!
-//! libvirtd rewrites a domain's status file at each event: a snapshot, the beginning and the end of a block job, a plugged disk. Watching
-//! those files needs no connection, so it outlasts libvirtd's restarts and cannot wait for one that hangs.
+//! libvirtd rewrites a domain's status file at each event: a snapshot, the beginning and the end of a block job, a hot-plugged
+//! disk. Watching those files needs no connection, so it survives a restart of libvirtd and does not block if libvirtd hangs.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -17,9 +17,9 @@ use crate::libvirt::disks;
 
 /// A wait ends after this time, well within the session's timeout.
 const WAIT_LIMIT: Duration = Duration::from_secs(60);
-/// How often a folder that does not exist yet is tried again.
+/// Retry interval for watching a folder that does not exist yet.
 const FOLDER_INTERVAL: Duration = Duration::from_millis(500);
-/// Events come in bursts. The files are read once for all within this time.
+/// Delay after an event. Events come in bursts, and the files are read once for the whole burst.
 const BURST: Duration = Duration::from_millis(50);
 
 #[derive(Default)]
@@ -30,7 +30,8 @@ pub(super) struct DiskWatch {
 }
 
 impl DiskWatch {
-    /// The resources whose disks are not as their domains' baselines say, each once for every change. None if the wait has ended.
+    /// Waits for resources whose disks differ from their domain's baseline, and returns each once per change. The list is empty
+    /// after [`WAIT_LIMIT`].
     pub(super) fn wait(&mut self) -> io::Result<Vec<String>> {
         let deadline = Deadline::after(WAIT_LIMIT);
         let events = self

@@ -1,4 +1,4 @@
-//! The serial port and the screen of a guest that libvirt or xl runs here.
+//! Connects to the serial port or the VNC screen of a VM that libvirt or xl runs on this host.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Write};
@@ -13,7 +13,7 @@ use hafen_protocol::client::ConsoleKind;
 use rustix::fs::{FlockOperation, OFlags, flock};
 use rustix::termios::{OptionalActions, tcgetattr, tcsetattr};
 
-/// Where a hypervisor offers a console.
+/// The endpoint at which a hypervisor offers a console.
 pub(crate) enum Endpoint {
     Terminal(String),
     Socket(String),
@@ -53,7 +53,7 @@ fn connect(endpoint: Endpoint) -> io::Result<File> {
     })
 }
 
-/// Carries bytes both ways until one side ends.
+/// Copies bytes in both directions until one side closes.
 pub(super) fn carry(console: File, input: impl Read + Send + 'static, output: File) -> io::Result<()> {
     let (ended, end) = mpsc::channel();
     let ways: [(Box<dyn Read + Send>, File); 2] =

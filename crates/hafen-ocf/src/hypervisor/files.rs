@@ -1,4 +1,4 @@
-//! The files that a session makes: disks, and marks by which hosts tell that they share a folder.
+//! The files that a helper session creates: disks, and marker files by which hosts detect that they share a folder.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
@@ -25,7 +25,7 @@ const COPY_BYTES: usize = 1 << 20;
 pub(crate) struct Scratch(pub(crate) PathBuf);
 
 impl Scratch {
-    /// A text for a tool that reads only files. It may hold a password.
+    /// Writes a private temporary file for a tool that reads only files. The text may contain a password.
     pub(crate) fn with(text: &str) -> Result<Self, String> {
         Self::in_folder(Path::new(SCRATCH_DIR), text)
     }
@@ -50,12 +50,12 @@ impl Drop for Scratch {
     }
 }
 
-/// The guest that a file defines.
+/// Reads a VM's definition from a file.
 pub(crate) fn definition(path: &Path) -> Option<Guest> {
     Guest::read(File::open(Some(path).filter(|path| path.is_file())?).ok()?).ok()
 }
 
-/// Where a path or libvirt's `POOL/VOLUME` leads.
+/// Resolves a path, or libvirt's `POOL/VOLUME`, to a canonical path.
 pub(crate) fn real(path: &str) -> io::Result<PathBuf> {
     match path.split_once('/').filter(|(pool, _)| !pool.is_empty() && !pool.contains(':')) {
         Some((pool, volume)) => {
@@ -67,7 +67,7 @@ pub(crate) fn real(path: &str) -> io::Result<PathBuf> {
     }
 }
 
-/// The folder that gets the marks for a path. A device has none.
+/// Returns the folder that gets the marker files for a path, or `None` for a device.
 pub(super) fn marked_folder(real: &Path) -> Option<&Path> {
     if real.is_dir() { Some(real) } else { real.parent().filter(|_| real.is_file()) }
 }
@@ -85,7 +85,7 @@ pub(super) fn remove(path: &str) -> Result<(), String> {
 
 #[derive(Default)]
 pub(super) struct Files {
-    /// This host's mark in each folder, or why it could not be made.
+    /// This host's marker file in each folder, or the error from creating it.
     marks: BTreeMap<PathBuf, io::Result<Scratch>>,
     made: Vec<Scratch>,
     volumes: Vec<NewVolume>,
@@ -173,7 +173,7 @@ impl Files {
     }
 }
 
-/// A write that filled the file system would pause the VMs on it.
+/// Fails if the file system has less than `bytes` free. Filling it would pause the VMs on it.
 fn must_have_room(file: &File, bytes: u64) -> io::Result<()> {
     let room = fstatvfs(file)?;
     let free = room.f_bavail.saturating_mul(room.f_frsize);
@@ -184,7 +184,7 @@ fn must_have_room(file: &File, bytes: u64) -> io::Result<()> {
     Ok(())
 }
 
-/// Takes the space between two offsets, where the file system can do that.
+/// Allocates the space between two offsets, if the file system supports that.
 pub(super) fn reserve(file: &File, from: u64, to: u64) -> io::Result<()> {
     let bytes = to.saturating_sub(from);
     must_have_room(file, bytes)?;
@@ -198,7 +198,7 @@ fn unreadable(error: io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("its original cannot be read: {error}"))
 }
 
-/// Passes each block that is not all zeros on, with its offset. Returns their total size.
+/// Calls `take` with each block that is not all zeros, and its offset. Returns the total size of those blocks.
 fn data_blocks(original: &File, bytes: u64, take: impl Fn(&[u8], u64) -> io::Result<()>) -> io::Result<u64> {
     let (mut block, zeros, mut total) = (vec![0; COPY_BYTES], vec![0; COPY_BYTES], 0);
     for at in (0..bytes).step_by(COPY_BYTES) {

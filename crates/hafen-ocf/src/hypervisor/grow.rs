@@ -1,4 +1,4 @@
-//! Enlarging the disk of a guest, whether or not it runs.
+//! Enlarges a disk of a running or stopped VM.
 
 use std::fs::{File, OpenOptions};
 use std::os::unix::fs::FileExt;
@@ -12,7 +12,7 @@ use super::{deadline, running, volumes};
 use crate::libvirt::admin::virsh;
 use crate::program;
 
-/// Where the header of a qcow2 image has the size that the guest sees.
+/// Offset of the virtual disk size in a qcow2 header.
 const QCOW2_SIZE_OFFSET: u64 = 24;
 
 fn disk<'g>(guest: &'g Guest, target: &str) -> Result<&'g Disk, String> {
@@ -23,7 +23,7 @@ fn disk<'g>(guest: &'g Guest, target: &str) -> Result<&'g Disk, String> {
         .ok_or_else(|| format!("{} has no disk {target}", guest.name))
 }
 
-/// The path of an image, and its format by the definition. A guest can make a raw image look like any other.
+/// Returns an image's path and format. The format comes from the definition, because a guest can write any header to a raw image.
 fn image(disk: &Disk) -> Result<(String, &'static str), String> {
     let path = real(&disk.source).ok().filter(|path| path.is_file());
     let path = path.ok_or_else(|| {
@@ -33,7 +33,7 @@ fn image(disk: &Disk) -> Result<(String, &'static str), String> {
     Ok((path.display().to_string(), if is_qcow2 { "qcow2" } else { "raw" }))
 }
 
-/// As the guest sees it.
+/// Returns a disk's size as the guest sees it.
 pub(super) fn size_mib(guest: &Guest, target: &str) -> Result<u64, String> {
     let disk = disk(guest, target)?;
     if let Some(volume) = named(&disk.source) {
@@ -61,7 +61,7 @@ pub(super) fn grow(guest: &Guest, target: &str, mib: u64) -> Result<(), String> 
     };
     let is_told = runs && guest.hypervisor == Hypervisor::Kvm;
     if let Some(volume) = named(&disk.source) {
-        // Xen's backend notices it by itself.
+        // Xen's backend detects the new size by itself.
         return volumes::grow(&volume, mib)
             .and_then(|()| if is_told { tell(volumes::size_mib(&volume)?) } else { Ok(()) });
     }

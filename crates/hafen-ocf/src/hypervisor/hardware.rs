@@ -10,7 +10,7 @@ use crate::xen::admin as xl;
 /// A host keeps a sixteenth of its memory for itself, within these bounds in MiB.
 const RESERVE_MIB: (u64, u64) = (256, 8192);
 const HUGE_PAGES_FOLDER: &str = "/sys/kernel/mm/hugepages";
-/// How the names of the CPU flags begin on which a running guest can depend. Hosts of the previous release report only these.
+/// Prefixes of the CPU flags on which a running guest can depend. Hosts of the previous release report only these.
 const GUEST_FLAGS: &str = "adx aes amx avx bmi f16c fma gfni hle invpcid la57 movbe pcid pclmulqdq pku popcnt rdrand rdseed rtm sha_ni sse \
     ssse vaes xsave";
 /// More such flags, by their full names. Linux 6.1 knows them all, so a newer kernel on one host makes no difference.
@@ -27,7 +27,7 @@ fn meminfo_kib(field: &str) -> u64 {
     text("/proc/meminfo").lines().find_map(kib).unwrap_or(0)
 }
 
-/// The sizes of a host without Xen.
+/// Returns the memory and CPUs of a host without Xen.
 pub(super) fn facts() -> Facts {
     let total_mib = meminfo_kib("MemTotal") / 1024;
     Facts {
@@ -39,7 +39,7 @@ pub(super) fn facts() -> Facts {
     }
 }
 
-/// The memory that is reserved as huge pages of a size, or of the default size.
+/// Returns the memory that is reserved as huge pages of this size, or of the default size for `None`.
 pub(super) fn huge_pages_mib(size_kib: Option<u64>) -> u64 {
     let size_kib = size_kib.unwrap_or_else(|| meminfo_kib("Hugepagesize"));
     let count: u64 =

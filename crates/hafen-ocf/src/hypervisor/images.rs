@@ -1,4 +1,4 @@
-//! The parts of a disk on this host: its image, backing files and data file, or its device and those below it.
+//! Inspects the parts of a disk on this host: its image, backing files and data file, or its device and the underlying devices.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -21,14 +21,14 @@ const FORMATS: [(&[u8], &str); 5] = [
 ];
 /// The type of the header extension that names a qcow2 image's data file.
 const DATA_FILE_EXTENSION: u32 = 0x4441_5441;
-/// The same for the format of its backing file.
+/// The type of the header extension that names the backing file's format.
 const BACKING_FORMAT_EXTENSION: u32 = 0xe279_2aca;
 const VERSION_2_HEADER_BYTES: usize = 72;
 /// The header and its extensions are in the first cluster. Images have them within this many bytes.
 const HEADER_BYTES: u64 = 4096;
-/// libvirt's own limit.
+/// Limit of the length of a backing chain, as in libvirt.
 const BASES_MAXIMUM: usize = 200;
-/// A copy is compared by this many samples of this size. That covers a file of 8 MiB whole.
+/// Number of samples by which copies of a file are compared. They cover a file of up to 8 MiB completely.
 const SAMPLES: u64 = 128;
 const SAMPLE_BYTES: u64 = 64 << 10;
 /// Limit of the levels of devices below a disk.
@@ -54,14 +54,14 @@ fn number(head: &[u8], at: usize) -> Option<u32> {
     Some(u32::from_be_bytes(head.get(at..at.checked_add(4)?)?.try_into().ok()?))
 }
 
-/// The file that a name in an image's header stands for. A name with a protocol is no file.
+/// Resolves a file name in an image's header. Returns `None` for a name with a protocol, which is not a file.
 fn named_by(image: &Path, name: Vec<u8>) -> Option<PathBuf> {
     let name = String::from_utf8(name).ok().filter(|name| name.starts_with('/') || !name.contains(':'))?;
     let path = image.parent()?.join(name);
     Some(fs::canonicalize(&path).unwrap_or(path))
 }
 
-/// The data of a header extension.
+/// Returns the data of the header extension of type `wanted`.
 fn extension(head: &[u8], wanted: u32) -> Option<&[u8]> {
     let mut at = match number(head, 4)? {
         0 | 1 => return None,
@@ -91,7 +91,7 @@ impl Layer {
     }
 }
 
-/// The backing file that a header names, and whether that is opened as qcow or qcow2.
+/// Returns the backing file that a header names, and whether it is opened as qcow or qcow2.
 fn base_of(image: &Path, file: &File, head: &[u8]) -> Option<(PathBuf, bool)> {
     let at = u64::from(number(head, 8)?) << 32 | u64::from(number(head, 12)?);
     // The format's own limit.
@@ -103,8 +103,9 @@ fn base_of(image: &Path, file: &File, head: &[u8]) -> Option<(PathBuf, bool)> {
     ))
 }
 
-/// An image and the backing files under it. The last one may be missing. Only what is opened as qcow or qcow2 has a header: a guest can
-/// write anything to a raw image.
+/// Returns an image and its backing chain. The last file may not exist.
+///
+/// Only files that are opened as qcow or qcow2 have their header parsed, because a guest can write anything to a raw image.
 pub(super) fn layers(image: &Path, is_qcow: bool) -> Vec<Layer> {
     let (mut all, mut next) = (Vec::new(), Some((image.to_owned(), is_qcow)));
     while let Some((image, is_qcow)) = next.filter(|_| all.len() <= BASES_MAXIMUM) {
@@ -125,12 +126,12 @@ pub(super) fn has_parts(image: &Path) -> bool {
     })
 }
 
-/// The backing files under a qcow2 image, the nearest first.
+/// Returns the backing chain of a qcow2 image, nearest file first.
 pub(super) fn bases(image: &Path) -> Vec<PathBuf> {
     layers(image, true).into_iter().skip(1).map(|layer| layer.image).collect()
 }
 
-/// A digest of a file's size and of samples from all over it.
+/// Returns a file's size with a digest of evenly spaced samples.
 pub(super) fn content_digest(path: &Path) -> io::Result<String> {
     let mut file = File::open(path)?;
     let (size, mut digest) = (file.seek(SeekFrom::End(0))?, Context::new(&SHA256));
@@ -151,7 +152,8 @@ fn attribute(device: &Path, name: &str) -> String {
     fs::read_to_string(device.join(name)).unwrap_or_default()
 }
 
-/// The id of a device, which is the same on all hosts. Where the kernel knows none, only the size tells devices apart.
+/// Returns an id of a device that is the same on all hosts. If the kernel knows no id, devices differ only by size and partition
+/// number.
 pub(super) fn device_identity(number: u64) -> String {
     let device = device_folder(number);
     let partition = attribute(&device, "partition");
@@ -165,7 +167,7 @@ fn file_key(path: &Path) -> Option<String> {
     Some(format!("file {} {}", found.dev(), found.ino()))
 }
 
-/// The names of a device that all its spellings and all paths to its LUN share.
+/// Returns keys that identify a device under any of its names, and through any path to its LUN.
 fn device_keys(device: &Path) -> impl Iterator<Item = String> {
     let wwid = ["wwid", "device/wwid"]
         .into_iter()
@@ -181,7 +183,7 @@ fn device_keys(device: &Path) -> impl Iterator<Item = String> {
     .flatten()
 }
 
-/// The disk of a partition, or the devices that a mapped one is made of.
+/// Returns the disk of a partition, or the underlying devices of a mapped device.
 fn devices_below(device: &Path) -> Vec<PathBuf> {
     let parts = fs::read_dir(device.join("slaves")).into_iter().flatten().flatten().map(|entry| entry.path());
     parts.chain(device.join("partition").exists().then(|| device.join(".."))).collect()
@@ -199,7 +201,7 @@ fn add_to_footprint(path: &Path, footprint: &mut Footprint) {
     }
 }
 
-/// The files and devices that a disk's source occupies, whatever links, mounts or paths lead to it.
+/// Returns the files and devices that a disk's source occupies, whatever links, mounts or paths lead to it.
 pub(crate) fn footprint(source: &str, is_qcow: bool) -> Footprint {
     let mut footprint = Footprint { own: BTreeSet::from([super::resolved(source)]), ..Footprint::default() };
     let Ok(image) = real(source) else { return footprint };

@@ -1,4 +1,4 @@
-//! Answers about the host itself, for clients that are not root on it.
+//! Handles requests about the host itself, for clients that are not root on it.
 
 use std::path::PathBuf;
 
@@ -21,7 +21,8 @@ fn daemon() -> Result<Client, String> {
     Client::connect(&socket, LIMIT).map_err(|error| error.to_string())
 }
 
-/// The hosts of a lab share `/etc` with the machine, which may be in a cluster of its own.
+/// Returns this host's setup, or an error on a lab host. Lab hosts share `/etc` with the computer that runs the lab, which may be
+/// in a cluster of its own.
 fn own_host() -> Result<Host, String> {
     let host = Host::this(Paths::default()).map_err(|error| error.to_string())?;
     let conf = host.corosync_conf().ok().filter(|_| host.paths.daemon_json().exists());

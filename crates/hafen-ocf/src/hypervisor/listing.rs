@@ -24,7 +24,7 @@ const TICKS_PER_SECOND: u64 = 100;
 /// Linux has no process id with more bits.
 const PID_BITS: u32 = 22;
 
-/// Where a copy is.
+/// The hypervisor that runs a copy of a VM, and its handle there.
 #[derive(Clone)]
 enum Backend {
     /// The domain's name.
@@ -37,11 +37,11 @@ enum Backend {
 #[derive(Default)]
 pub(super) struct Inventory {
     vms: Vec<WatchedVm>,
-    /// By resource, from the configuration.
+    /// The domain of each resource that the configuration identifies.
     configured: BTreeMap<String, DomainId>,
-    /// By resource, from the VMs' files.
+    /// The domain of each resource that was identified from its definition file.
     from_files: BTreeMap<String, DomainId>,
-    /// When the files were last read, and the names of the domains at that time.
+    /// The time at which the files were last read, and the names of the domains at that time.
     files_read: Option<(Instant, BTreeSet<String>)>,
     reader: Option<Receiver<BTreeMap<String, DomainId>>>,
 }
@@ -102,7 +102,7 @@ impl Inventory {
         Ok(listing)
     }
 
-    /// Pauses a VM's copy, unless another one has taken its place.
+    /// Pauses the copy `instance` of a VM. Fails if it has ended, also if another copy has replaced it.
     pub(super) fn pause(&mut self, resource: &str, instance: u64) -> Result<(), String> {
         let found = self.match_domains()?.0.remove(resource).filter(|(_, copy)| copy.instance == instance);
         let (backend, _) = found.ok_or("it has ended")?;
@@ -149,7 +149,7 @@ impl Inventory {
         Ok((copies, others))
     }
 
-    /// The resources that only a file identifies, with that file.
+    /// Returns the resources that only a file identifies, each with that file.
     fn vms_with_files(&self) -> impl Iterator<Item = (&String, &String)> {
         let open = self.vms.iter().filter(|vm| !self.configured.contains_key(&vm.id));
         open.filter_map(|vm| Some((&vm.id, vm.file.as_ref()?)))
@@ -183,13 +183,13 @@ fn is_of_xl(vm: &WatchedVm) -> bool {
     matches!(VmAgent::named(&vm.agent), Some(VmAgent::HafenXen | VmAgent::Xen))
 }
 
-/// The domain of a VM, if the configuration alone identifies it. For xl, the parameter `name` overrides the definition.
+/// Returns a VM's domain if the configuration alone identifies it. For xl, the parameter `name` overrides the definition.
 fn configured_domain(vm: &WatchedVm) -> Option<DomainId> {
     let named = vm.name.clone().filter(|_| is_of_xl(vm)).map(|name| DomainId { name, uuid: None });
     named.or_else(|| DomainId::unpack(vm.stored.as_ref()?))
 }
 
-/// The domains of these resources and files. Other hosts are asked for those that this one does not know.
+/// Identifies the domain of each pair of resource and file. Asks the other hosts for those that this host cannot identify.
 fn identify_all(mut vms: Vec<(String, String)>) -> BTreeMap<String, DomainId> {
     let mut known: BTreeMap<String, DomainId> =
         vms.iter().filter_map(|(id, file)| Some((id.clone(), identify::here(id, file)?))).collect();
@@ -201,7 +201,7 @@ fn identify_all(mut vms: Vec<(String, String)>) -> BTreeMap<String, DomainId> {
     known
 }
 
-/// A process as a copy whose state is not read yet.
+/// Builds the record of a copy from its process. The caller fills in the state.
 fn copy_of(process: ProcessIdentity) -> VmCopy {
     let uptime = Duration::try_from(clock_gettime(ClockId::Boottime)).unwrap_or_default();
     let age =

@@ -1,4 +1,5 @@
-//! Copies a qcow2 image with its backing files into one. A copy that shared them would be ruined when the original commits into one.
+//! Copies a qcow2 image and its backing files into a single image. A copy that shared the backing files would be corrupted when
+//! the original commits into one of them.
 
 use std::io;
 use std::process::Command;
@@ -14,13 +15,13 @@ use crate::program;
 #[derive(Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) struct Size {
-    /// With the data that the original holds now.
+    /// The size with the original's current data.
     pub(super) required: u64,
-    /// When the guest has written all of it.
+    /// The size once the guest has written every block.
     pub(super) fully_allocated: u64,
 }
 
-/// A copy whose original reads from other files.
+/// A pending copy of an image that has a backing file or a data file.
 pub(super) struct Merge<'a> {
     original: &'a str,
     copy: &'a str,
@@ -28,7 +29,7 @@ pub(super) struct Merge<'a> {
 }
 
 impl<'a> Merge<'a> {
-    /// None if the new file needs no merge.
+    /// Returns `None` if the new file needs no merge.
     pub(super) fn of(wanted: &'a NewFile) -> io::Result<Option<Self>> {
         let original = wanted.original.as_deref().filter(|_| wanted.is_qcow2);
         let Some(original) = original.filter(|image| images::has_parts(image.as_ref())) else {
@@ -44,7 +45,7 @@ impl<'a> Merge<'a> {
     }
 
     pub(super) fn write(&self) -> io::Result<()> {
-        // Its default cache mode never flushes.
+        // The default cache mode of this subcommand never flushes.
         qemu_img("convert", &["-t", "writeback", self.original, self.copy], Deadline::after(COPY_TIMEOUT))
             .map(drop)
     }

@@ -1,5 +1,5 @@
-//! `hafen hypervisor`: answers the questions of [`hafen_operations::hypervisor`] on standard input and output. The daemon starts one for
-//! each session, so that storage or a libvirtd that hangs cannot hold it up.
+//! The helper `hafen hypervisor`, which serves the requests of [`hafen_operations::hypervisor`] on standard input and output. The
+//! daemon starts one for each session, so that hung storage or a hung libvirtd cannot block the daemon.
 
 mod changes;
 pub(crate) mod console;
@@ -33,7 +33,7 @@ pub(crate) use files::{Scratch, definition, real};
 pub(crate) use images::footprint;
 use listing::Inventory;
 
-/// How long a hypervisor may take for one question.
+/// Timeout of the hypervisor for one request.
 const LIMIT: Duration = Duration::from_secs(100);
 
 pub(crate) fn deadline() -> Deadline {
@@ -160,7 +160,7 @@ fn about_disks(question: DiskQuestion) -> Result<Value, String> {
     }
 }
 
-/// A disk's source without links. A volume keeps its name whether or not it is active here.
+/// Returns a disk's source with links resolved. A pool volume keeps its name, whether or not it is active here.
 fn resolved(source: &str) -> String {
     match hafen_setup::site::volumes::named(source) {
         Some(volume) => format!("/dev/{volume}"),
@@ -168,7 +168,7 @@ fn resolved(source: &str) -> String {
     }
 }
 
-/// What a guest runs with here.
+/// Returns a VM's live definition, or `None` if it does not run on this host.
 fn running(guest: &Guest) -> Result<Option<Guest>, String> {
     match guest.hypervisor {
         Hypervisor::Xl => xl::running(guest),

@@ -1,4 +1,5 @@
-//! How this host meets what a guest needs. A refusal completes a sentence about the need: "the bridge br0 is missing".
+//! Checks whether this host meets a VM's requirements (`Need`). An error text completes a sentence about the requirement: "the
+//! bridge br0 is missing".
 
 use std::fs;
 use std::io;
@@ -25,7 +26,7 @@ const PROGRAM_FOLDERS: [&str; 4] = ["/usr/local/sbin", "/usr/local/bin", "/usr/s
 const XL_CONF: &str = "/etc/xen/xl.conf";
 const MISSING: &str = "is missing";
 
-/// `all` are the needs that are asked together with this one.
+/// Checks one requirement. `all` has every requirement of the same request.
 pub(super) fn offer(need: &Need, all: &[Need], marks: &[String], files: &Files) -> Result<Offer, String> {
     let lists =
         |words: &[&str], is_it: &dyn Fn(&str) -> bool| virsh(words).unwrap_or_default().lines().any(is_it);
@@ -64,7 +65,7 @@ pub(super) fn offer(need: &Need, all: &[Need], marks: &[String], files: &Files) 
             let words = ["hypervisor-cpu-compare", "--error", "--virttype", kind, &file.0.to_string_lossy()];
             match virsh(&words) {
                 Ok(_) => (true, ""),
-                // The second try tells a verdict from a libvirtd that was away for a moment.
+                // Retry, to distinguish an incompatible CPU from a brief outage of libvirtd.
                 Err(_) if capabilities(kind, None, None).is_some() => {
                     (virsh(&words).is_ok(), INCOMPATIBLE_CPU)
                 }
@@ -109,7 +110,7 @@ fn default_bridge() -> Result<Offer, String> {
     (is_routed || has_link(name)).then(Offer::default).ok_or_else(|| format!("({name}) {MISSING}"))
 }
 
-/// libvirt's capabilities for this platform, if it has it.
+/// Returns libvirt's domain capabilities for this platform, or `None` if it is not available.
 fn capabilities(kind: &str, arch: Option<&String>, machine: Option<&String>) -> Option<Document> {
     let mut words = vec!["domcapabilities", "--virttype", kind];
     words.extend(
@@ -139,7 +140,7 @@ fn unusable(error: io::Error) -> String {
     }
 }
 
-/// The identity of a file or device behind a path: the hosts' marks in its folder, or the device's id.
+/// Returns the identity of the storage behind a path: the hosts' marker files in its folder, or the device's id.
 fn place(path: &Path, marks: &[String]) -> io::Result<String> {
     let found = fs::metadata(path)?;
     Ok(match marked_folder(path) {
@@ -148,7 +149,8 @@ fn place(path: &Path, marks: &[String]) -> io::Result<String> {
     })
 }
 
-/// A file that belongs to a disk. For one that is only read, a copy will do.
+/// Checks a disk's data file or backing file. A file that is only read gets a digest, because an identical copy on each host will
+/// do.
 fn part(path: &Path, is_written: bool, marks: &[String]) -> Result<Part, String> {
     let kind = if is_written { "data file" } else { "backing file" };
     let failed = |error: io::Error| match error.kind() {

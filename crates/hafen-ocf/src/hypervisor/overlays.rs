@@ -17,7 +17,7 @@ fn milliseconds(time: SystemTime) -> Option<u64> {
     time.duration_since(UNIX_EPOCH).ok()?.as_millis().try_into().ok()
 }
 
-/// When a disk's file was last changed, in milliseconds since the Unix epoch.
+/// Returns the modification time of a disk's file, in milliseconds since the Unix epoch.
 pub(crate) fn modified_ms(source: &str) -> Option<u64> {
     milliseconds(fs::metadata(real(source).ok()?).ok().filter(fs::Metadata::is_file)?.modified().ok()?)
 }
@@ -32,8 +32,8 @@ fn files_in(folder: &Path) -> impl Iterator<Item = (u64, PathBuf)> {
     })
 }
 
-/// The overlays that were changed after the disk below them, the newest of each disk first. They are looked for in the folders of the VM's
-/// present and earlier files.
+/// Returns the overlays that are at least as new as the disk below them, for each disk the newest first. Searches the folders of
+/// the VM's current and former files.
 pub(crate) fn newer(disks: &[Disk], log: &DiskLog) -> Vec<Overlay> {
     let written = disks.iter().filter(|disk| disk.is_exclusive());
     let disks: Vec<_> = written
@@ -61,7 +61,7 @@ pub(crate) fn newer(disks: &[Disk], log: &DiskLog) -> Vec<Overlay> {
     found
 }
 
-/// The backing files of a disk that were changed after it.
+/// Returns the backing files that were modified later than the disk.
 pub(crate) fn newer_bases(disk: &Disk) -> Vec<PathBuf> {
     let Some((image, at_ms)) =
         real(&disk.source).ok().zip(modified_ms(&disk.source)).filter(|_| disk.is_qcow())

@@ -1,4 +1,4 @@
-//! Making, growing and removing the volumes of pools.
+//! Creates, enlarges and removes the volumes of pools.
 
 use std::path::Path;
 
@@ -38,7 +38,7 @@ fn must_have_room(volume: &str, needed: u64) -> Result<(), String> {
     }
 }
 
-/// The offer for a pool or one of its volumes, which need not be active here. None for any other path.
+/// Checks a pool or one of its volumes, which need not be active here. Returns `None` for any other path.
 pub(super) fn offer(path: &str) -> Option<Result<Offer, String>> {
     if path.strip_prefix("/dev/").is_some_and(is_pool) {
         return Some(Ok(Offer::default()));
@@ -52,11 +52,11 @@ pub(super) fn offer(path: &str) -> Option<Result<Offer, String>> {
     Some(identity.map(|identity| Offer { identity, format: "raw".to_owned(), ..Offer::default() }))
 }
 
-/// A volume that this host has activated for a moment.
+/// A guard that keeps a volume active on this host, and deactivates it when dropped.
 pub(super) struct Active(Option<String>);
 
 impl Active {
-    /// Does nothing to other paths, and to a volume that is active already.
+    /// Activates a volume exclusively. Does nothing for other paths, or for a volume that is already active.
     pub(super) fn of(path: &str) -> Result<Self, String> {
         let volume = named(path).filter(|_| !Path::new(path).exists());
         told(change(Some(Lock::Exclusive), volume.as_slice()))?;
@@ -74,7 +74,7 @@ impl Drop for Active {
 pub(super) struct NewVolume(String);
 
 impl NewVolume {
-    /// It holds zeros, and is active until the second is dropped.
+    /// Creates a zeroed volume. It stays active until the returned [`Active`] is dropped.
     pub(super) fn create(volume: &str, size_mib: u64) -> Result<(Self, Active), String> {
         if let Some(replicated) = Volume::of(volume) {
             must_have_room(volume, size_mib)?;
@@ -112,7 +112,7 @@ impl Drop for NewVolume {
     }
 }
 
-/// It is refused while it is open here, or active elsewhere.
+/// Removes a volume. Fails while it is open here, or active on another host.
 pub(super) fn remove(volume: &str) -> Result<(), String> {
     Volume::of(volume)
         .map_or_else(|| run(&["lvremove", "--yes", volume]).map(drop), |replicated| told(replicated.remove()))

@@ -1,4 +1,4 @@
-//! What `hafen vm` asks of libvirt: its guests, their definitions and their consoles.
+//! The libvirt calls behind `hafen vm`: listing domains, reading and changing their definitions, and finding their consoles.
 
 use std::fs;
 use std::process::Command;
@@ -20,7 +20,7 @@ use crate::hypervisor::deadline;
 use crate::program;
 use crate::xen::xl::is_no_xen_host;
 
-/// Before the process id in the name of a domain that is defined only for a moment, to have libvirt check it.
+/// Name prefix of a domain that is defined only briefly, to have libvirt validate it. The process id follows.
 const TRIAL: &str = "hafen-trial-";
 
 impl From<CallError> for String {
@@ -29,7 +29,7 @@ impl From<CallError> for String {
     }
 }
 
-/// For questions that are rare.
+/// Runs virsh. Meant for infrequent queries.
 pub(crate) fn virsh(words: &[&str]) -> Result<String, String> {
     let driver = if is_no_xen_host() { Driver::Qemu } else { Driver::Xen };
     program::run(
@@ -40,7 +40,7 @@ pub(crate) fn virsh(words: &[&str]) -> Result<String, String> {
 
 pub(crate) struct Libvirt(Client);
 
-/// The drivers that libvirt has here. An error: it may have guests and does not tell.
+/// Connects to each libvirt driver of this host. An error means that libvirt may have VMs but cannot be queried.
 pub(crate) fn connections() -> Result<Vec<(Hypervisor, Libvirt)>, String> {
     if !fs::exists(SOCKET).unwrap_or(true) && !super::qemu::has_records() {
         return Ok(Vec::new());
@@ -68,7 +68,7 @@ impl Libvirt {
         Ok(self.0.find(&Identity { name: name.to_owned(), uuid: None })?)
     }
 
-    /// The XML of a domain that runs.
+    /// Returns a domain's XML, or `None` if it is not running.
     fn live_xml(&mut self, domain: &Domain, flags: u32) -> Result<Option<String>, String> {
         match self.0.state(domain)?.map(State::of) {
             None | Some(State::Off) => Ok(None),
@@ -86,7 +86,7 @@ impl Libvirt {
         for domain in self.0.all()?.into_iter().filter(|domain| domain.name != "Domain-0") {
             if let Some(pid) = domain.name.strip_prefix(TRIAL) {
                 if !pid.parse().is_ok_and(hafen_sys::is_running) {
-                    // A session that was killed has left it. Another one may be removing it too.
+                    // A killed session left this domain behind. Another session may be removing it too.
                     let _ = self.0.undefine(&domain);
                 }
             } else if let Some(defined) = self.0.xml(&domain, XML_DEFINED)? {
@@ -110,7 +110,7 @@ impl Libvirt {
         Ok(all)
     }
 
-    /// Why a running domain cannot migrate for now.
+    /// Returns the reason why a running domain cannot migrate at the moment.
     fn why_busy(&mut self, domain: &Domain) -> Option<String> {
         let has_job = || disks::has_block_job(&Identity { name: domain.name.clone(), uuid: None });
         let why = match self.0.has_snapshots(domain) {
@@ -122,13 +122,13 @@ impl Libvirt {
         Some(why.to_owned())
     }
 
-    /// The names of the domains that cannot migrate for now.
+    /// Returns the names of the domains that cannot migrate at the moment.
     pub(crate) fn busy_domains(&mut self) -> Result<Vec<String>, String> {
         let all = self.0.all()?.into_iter();
         Ok(all.filter(|domain| self.why_busy(domain).is_some()).map(|domain| domain.name).collect())
     }
 
-    /// A definition with the changes of its running domain.
+    /// Returns the definition, updated with the changes of its running domain.
     pub(crate) fn follow(&mut self, guest: &Guest, scope: Scope) -> Result<Followed, String> {
         let domain = self.find(&guest.name)?.ok_or_else(|| format!("{} is not running", guest.name))?;
         disks::follow(&mut self.0, &domain, guest, scope)
@@ -152,7 +152,8 @@ impl Libvirt {
         Some(why.to_owned())
     }
 
-    /// The definition as libvirt stores it. libvirt has no call that only checks one.
+    /// Returns the definition as libvirt would store it. Defines a temporary domain, because libvirt has no call that only
+    /// validates.
     pub(crate) fn complete(&mut self, guest: &Guest, is_strict: bool) -> Result<Guest, String> {
         let name = format!("{TRIAL}{}", std::process::id());
         let trial = guest.renamed(&name, &identities().uuid())?;
@@ -172,7 +173,7 @@ impl Libvirt {
         Ok(self.0.set_memory(&domain, guest.sizes.memory_mib << 10)?)
     }
 
-    /// A guest that runs goes on.
+    /// Removes libvirt's own definition and autostart flag, and keeps a backup of the file. A running VM keeps running.
     pub(crate) fn release(&mut self, guest: &Guest) -> Result<(), String> {
         let Some(domain) = self.find(&guest.name)? else { return Ok(()) };
         self.0.disable_autostart(&domain)?;
@@ -186,7 +187,7 @@ impl Libvirt {
     }
 }
 
-/// The console of a resource, if it is a guest of libvirt here.
+/// Returns a resource's console, or `None` if libvirt does not run it on this host.
 pub(crate) fn console(resource: &str, kind: ConsoleKind) -> Result<Option<Endpoint>, String> {
     let Some(identity) = Identity::noted(resource) else { return Ok(None) };
     for (_, mut libvirt) in connections()? {

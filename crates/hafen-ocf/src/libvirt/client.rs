@@ -1,4 +1,4 @@
-//! The calls of libvirt that the agent needs.
+//! A client for the libvirt RPC calls that the agent needs.
 
 use std::path::Path;
 use std::time::Duration;
@@ -50,7 +50,7 @@ const ERROR_NOT_RUNNING: u32 = 55;
 const ERROR_NO_METADATA: u32 = 80;
 pub(super) const ERROR_MIGRATE_UNSAFE: u32 = 81;
 
-/// The most that the protocol allows.
+/// The protocol's limit of disk errors in one reply.
 const DISK_ERRORS_MAXIMUM: u32 = 256;
 const DISK_NO_SPACE: u32 = 2;
 const POLKIT: u32 = 2;
@@ -66,7 +66,7 @@ const PARAMETER_STRING: u32 = 7;
 
 /// The XML of a running domain, with the paths and ports of this run.
 pub(super) const XML_LIVE: u32 = 0;
-/// Adds the passwords to that.
+/// Adds the passwords to the XML.
 pub(super) const XML_SECURE: u32 = 1;
 /// With passwords, as the domain would start.
 pub(super) const XML_DEFINED: u32 = 1 | 2;
@@ -104,13 +104,13 @@ impl Domain {
     }
 }
 
-/// Where and how a domain migrates.
+/// The destination and options of a migration.
 #[derive(Debug, Default)]
 pub(super) struct Route {
-    /// The target's libvirtd.
+    /// The URI of the target's libvirtd.
     pub(super) uri: String,
     pub(super) parameters: Vec<(&'static str, String)>,
-    /// In MiB a second.
+    /// Bandwidth limit in MiB/s.
     pub(super) speed: Option<u64>,
     /// The number of connections for the memory, if there are several.
     pub(super) streams: Option<u32>,
@@ -124,7 +124,7 @@ pub(super) struct Job {
     pub(super) processed_bytes: u64,
 }
 
-/// The result, or nothing where libvirt answers with one of these errors.
+/// Maps the libvirt errors in `codes` to `Ok(None)`.
 fn unless<T>(result: Result<T, CallError>, codes: &[u32]) -> Result<Option<T>, CallError> {
     match result {
         Err(CallError::Refused { code, .. }) if codes.contains(&code) => Ok(None),
@@ -145,7 +145,7 @@ impl Client {
         Ok(Self(wire))
     }
 
-    /// Calls may take until then.
+    /// Sets the deadline of the following calls.
     pub(super) fn until(&mut self, deadline: Deadline) -> &mut Self {
         self.0.deadline = deadline;
         self
@@ -162,7 +162,7 @@ impl Client {
         Ok(None)
     }
 
-    /// libvirt's numbers for the state and its reason; nothing if the domain is gone.
+    /// Returns libvirt's codes for the state and its reason, or `None` if the domain is gone.
     pub(super) fn state(&mut self, domain: &Domain) -> Result<Option<(u32, u32)>, CallError> {
         let reply = unless(self.0.call(GET_STATE, domain.arguments().number(0)), &[ERROR_NO_DOMAIN])?;
         reply.map(|mut reply| Ok((reply.number()?, reply.number()?))).transpose()
@@ -173,7 +173,7 @@ impl Client {
         (0..reply.number()?).map(|_| Domain::read(&mut reply)).collect()
     }
 
-    /// Nothing if the domain is gone.
+    /// Returns `None` if the domain is gone.
     pub(super) fn xml(&mut self, domain: &Domain, flags: u32) -> Result<Option<String>, CallError> {
         let reply = unless(self.0.call(GET_XML, domain.arguments().number(flags)), &[ERROR_NO_DOMAIN])?;
         reply.map(|mut reply| reply.text()).transpose()
@@ -191,18 +191,18 @@ impl Client {
         if self.0.call(IS_PERSISTENT, domain.arguments())?.number()? == 0 {
             return Ok(());
         }
-        // libvirt 9 obeys that flag, but logs an error for it.
+        // Pass `KEEP_TPM` only if needed: libvirt 9 obeys it, but logs an error.
         let has_tpm = self.xml(domain, XML_DEFINED)?.is_some_and(|xml| xml.contains("<tpm"));
         let flags = if has_tpm { KEEP_NVRAM | KEEP_TPM } else { KEEP_NVRAM };
         let keeping = self.0.call(UNDEFINE_FLAGS, domain.arguments().number(flags));
-        // The Xen driver does not know these flags, and deletes neither.
+        // The Xen driver rejects these flags, and deletes neither NVRAM nor TPM state.
         if unless(keeping, &[ERROR_INVALID_ARGUMENT])?.is_none() {
             self.0.call(UNDEFINE_FLAGS, domain.arguments().number(0))?;
         }
         Ok(())
     }
 
-    /// A driver that lacks the call has none.
+    /// Whether a call returns a number above 0. Any error counts as false, since a driver may lack the call.
     fn has(&mut self, procedure: u32, domain: &Domain) -> bool {
         let count = self.0.call(procedure, domain.arguments().number(0)).and_then(|mut reply| reply.number());
         count.is_ok_and(|count| count > 0)
@@ -260,7 +260,7 @@ impl Client {
         Ok(())
     }
 
-    /// The domain's job, if it has one.
+    /// Returns the domain's current job, if any.
     pub(super) fn job(&mut self, domain: &Domain) -> Result<Option<Job>, CallError> {
         let reply = self.0.call(GET_JOB_INFO, domain.arguments());
         let Some(mut reply) = unless(reply, &[ERROR_NO_DOMAIN, ERROR_NOT_RUNNING])? else { return Ok(None) };
@@ -270,7 +270,7 @@ impl Client {
         Ok((kind != 0).then_some(Job { total_bytes, processed_bytes }))
     }
 
-    /// The disks (`vda`) whose last error was a lack of space, and whether any disk has another error.
+    /// Returns the disks (such as `vda`) whose last error was a lack of space, and whether any disk has another error.
     pub(super) fn disk_errors(&mut self, domain: &Domain) -> Result<(Vec<String>, bool), CallError> {
         let mut reply =
             self.0.call(GET_DISK_ERRORS, domain.arguments().number(DISK_ERRORS_MAXIMUM).number(0))?;
@@ -319,7 +319,7 @@ impl Client {
         self.0.call(SET_MAX_DOWNTIME, domain.arguments().long(milliseconds).number(0)).map(drop)
     }
 
-    /// Returns when the migration has ended.
+    /// Migrates a domain, and blocks until the migration has ended.
     pub(super) fn migrate(&mut self, domain: &Domain, route: &Route) -> Result<(), CallError> {
         let count = route.parameters.len() + route.speed.iter().len() + route.streams.iter().len();
         let mut arguments = domain.arguments().optional(Some(&route.uri)).length(count);
@@ -340,7 +340,7 @@ impl Client {
 }
 
 impl Drop for Client {
-    /// libvirtd logs an error for each connection that just ends.
+    /// Sends `CLOSE`, because libvirtd logs an error for each connection that ends without it.
     fn drop(&mut self) {
         self.0.deadline = self.0.deadline.at_most(Duration::from_millis(100));
         let _ = self.0.call(CLOSE, Arguments::default());

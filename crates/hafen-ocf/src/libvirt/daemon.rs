@@ -1,4 +1,4 @@
-//! Restarting a libvirtd that is dead or hangs. Its guests run on, and the next one finds them again.
+//! Restarts a libvirtd that is dead or hangs. Its VMs keep running, and the new libvirtd reconnects to them.
 
 use std::fs::{self, File};
 use std::io;
@@ -16,9 +16,10 @@ use super::qemu;
 use crate::deadline::Deadline;
 
 const PID_FILE: &str = "/run/libvirtd.pid";
-/// The least time between two restarts.
+/// Minimum time between two restarts.
 const RESTART_INTERVAL_SECONDS: i64 = 300;
-/// A new libvirtd answers only after it has probed QEMU and reconnected to its domains. A restart would begin that again.
+/// Grace period of a new libvirtd. It answers only after it has probed QEMU and reconnected to its domains, and a restart would
+/// repeat that.
 const STARTUP_SECONDS: u64 = 120;
 /// The unit of the times in `/proc`.
 const TICKS_PER_SECOND: u64 = 100;
@@ -28,13 +29,14 @@ fn lock_file(name: &str) -> io::Result<File> {
     hafen_sys::lock_file(&Path::new(STATE_DIR).join(name))
 }
 
-/// While this file is open, libvirtd is not restarted for hanging.
+/// Takes a shared lock that prevents the restart of a hung libvirtd while the returned file is open.
 pub(super) fn protect_migration() -> io::Result<File> {
     let file = lock_file("migrations")?;
     file.lock_shared().map(|()| file)
 }
 
-/// Restarts libvirtd, unless it is starting, or waits for the agent that does. The error says why not.
+/// Restarts libvirtd, unless it is still starting. If another agent is restarting it, waits for that agent. The error has the
+/// reason why it was not restarted.
 pub(super) fn restart(hangs: bool, deadline: Deadline) -> io::Result<()> {
     if !["/usr/sbin", "/usr/local/sbin"].iter().any(|folder| Path::new(folder).join("libvirtd").exists()) {
         return Err(io::Error::other("install libvirt-daemon-system"));
@@ -84,7 +86,7 @@ fn pid() -> Option<u32> {
     fs::read_to_string(PID_FILE).ok()?.trim().parse().ok()
 }
 
-/// Whether libvirtd is new, and not stopped by a signal.
+/// Whether libvirtd is younger than [`STARTUP_SECONDS`], and not stopped by a signal.
 fn is_starting(uptime_seconds: u64) -> Option<bool> {
     let process = hafen_sys::process_status(pid()?).ok()?;
     let is_stopped = fs::read_to_string(format!("/proc/{}/status", process.pid)).ok()?.contains("State:\tT");
@@ -92,7 +94,7 @@ fn is_starting(uptime_seconds: u64) -> Option<bool> {
     Some(is_new && process.state.is_running() && !is_stopped)
 }
 
-/// The service manager would wait minutes for it, and meanwhile it could carry out old requests.
+/// Kills a hung libvirtd. The service manager would wait minutes for it, and meanwhile it could carry out old requests.
 fn kill(deadline: Deadline) -> Option<bool> {
     let pid = pid()?;
     let process = PidFd::open(pid).ok()?;

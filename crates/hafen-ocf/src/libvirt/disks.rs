@@ -1,4 +1,5 @@
-//! A running domain's disks: their baseline (`hafen_domain::Hardware`), their block jobs, and the owners of their files.
+//! A running domain's disks: their baseline (`hafen_domain::Hardware`, against which changes are detected), their block jobs, and
+//! the owners of their files.
 
 use std::os::unix::fs::{MetadataExt, chown};
 use std::path::Path;
@@ -15,17 +16,17 @@ use super::identity::{Identity, STATE_DIR};
 use super::qemu::{self, STATUS_DIR};
 use crate::hypervisor::{overlays, real};
 
-/// A change of a domain, or of which domains are the cluster's, shows in these folders.
+/// The folders in which a file changes when a domain changes, or when a domain becomes or ceases to be a resource's.
 pub(crate) const WATCHED_FOLDERS: [&str; 2] = [STATUS_DIR, STATE_DIR];
 /// How long a stop waits for the cluster to store a change of the disks.
 const RECORD_WAIT: Duration = Duration::from_secs(3);
-/// How long giving files back may take. Their storage may hang, and a stop must not.
+/// Timeout for restoring the owners of files. Their storage may hang, and a stop must not.
 const OWNER_WAIT: Duration = Duration::from_secs(3);
 
-/// The inode and the time of a status file, which libvirtd replaces at each change.
+/// The inode and modification time (seconds, nanoseconds) of a status file, which libvirtd replaces at each change.
 pub(crate) type FileVersion = (u64, i64, i64);
 
-/// The resources that run here as QEMU domains.
+/// Returns the resources that run here as QEMU domains, each with the version of its status file.
 pub(crate) fn versions() -> impl Iterator<Item = (String, FileVersion)> {
     Identity::all_noted().filter_map(|(resource, identity)| {
         let file = Path::new(STATUS_DIR).join(format!("{}.xml", identity.name)).metadata().ok()?;
@@ -37,7 +38,7 @@ fn recorded_domain(identity: &Identity) -> Option<Definition> {
     Definition::of_running(&qemu::recorded_xml(identity)?).ok()
 }
 
-/// The hardware of a resource's domain, unless its disks are as its baseline says.
+/// Returns the hardware of a resource's domain, or `None` if its disks match its baseline.
 pub(crate) fn unrecorded(resource: &str) -> Option<Hardware> {
     recorded_domain(&Identity::noted(resource)?)
         .filter(|running| running.has_unrecorded_disks() != Some(false))?
@@ -53,7 +54,7 @@ fn running(client: &mut Client, domain: &Domain) -> Result<Definition, String> {
     Definition::of_running(&client.xml(domain, XML_LIVE | XML_SECURE)?.ok_or("it is not running")?)
 }
 
-/// A definition with the changes of its running domain.
+/// Returns the definition, updated with the changes of its running domain.
 pub(super) fn follow(
     client: &mut Client,
     domain: &Domain,
@@ -96,10 +97,10 @@ pub(super) fn settle(guest: &Guest) {
     guest.deadline.at_most(RECORD_WAIT).poll(|| is_stored().then_some(()));
 }
 
-/// The files of a domain that libvirt has given to QEMU's user.
+/// The files of a domain whose owner libvirt has changed to QEMU's user.
 ///
-/// When one of a migration's two copies ends outside of the migration's job, its libvirt gives them back to root, even on NFS. The other
-/// copy then cannot reopen them, and an NFS server also refuses its writes to those that are open.
+/// If one of a migration's two copies ends outside of the migration job, its libvirt changes the owner back to root, even on NFS.
+/// The other copy then cannot reopen the files, and an NFS server also refuses its writes to those that are open.
 pub(super) struct OwnedFiles {
     sources: Vec<String>,
     owner: (u32, u32),
@@ -124,7 +125,7 @@ impl OwnedFiles {
         })
     }
 
-    /// Gives those back to QEMU's user that root has now.
+    /// Changes the owner of each file that root owns back to QEMU's user.
     pub(super) fn restore(self) {
         let (done, has_ended) = mpsc::channel();
         thread::spawn(move || {

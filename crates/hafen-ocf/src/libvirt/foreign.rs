@@ -17,12 +17,12 @@ pub(super) fn domain_id(name: String, uuid: Option<Uuid>) -> DomainId {
     DomainId { name, uuid: uuid.map(|uuid| format!("{:032x}", u128::from_be_bytes(uuid.0))) }
 }
 
-/// The domain that was last seen running as this resource.
+/// Returns the domain that was last seen running as this resource.
 pub(crate) fn noted(resource: &str) -> Option<DomainId> {
     Identity::noted(resource).map(|identity| domain_id(identity.name, identity.uuid))
 }
 
-/// The QEMU domains that have a process.
+/// Returns the QEMU domains that have a process.
 pub(crate) fn domains() -> Result<Vec<(DomainId, ProcessIdentity)>, String> {
     let all = qemu::active().map_err(|error| format!("cannot list libvirt's domains: {error}"))?;
     let with_process =
@@ -30,7 +30,8 @@ pub(crate) fn domains() -> Result<Vec<(DomainId, ProcessIdentity)>, String> {
     Ok(all.into_iter().filter_map(with_process).collect())
 }
 
-/// Why a QEMU domain is paused, by libvirtd's status file. The short pauses of a start, a migration or a shutdown do not count.
+/// Returns the reason why a QEMU domain is paused, from libvirtd's status file. Ignores the short pauses of a start, a migration,
+/// a snapshot or a shutdown.
 pub(crate) fn pause_of(name: &str) -> Option<Pause> {
     match qemu::pause_reason(name)?.as_str() {
         "user" => Some(Pause::User),
@@ -49,7 +50,7 @@ pub(crate) fn inspect(name: &str, deadline: Deadline) -> Result<(bool, bool), St
     Ok((is_running, qemu::is_migrating(&identity)))
 }
 
-/// Pauses a domain. The mark keeps later probes from reporting it as running.
+/// Pauses a domain, and marks it as foreign so that later probes do not report it as running.
 pub(crate) fn pause(resource: &str, name: &str, is_xen: bool, deadline: Deadline) -> Result<(), String> {
     let driver = if is_xen { Driver::Xen } else { Driver::Qemu };
     let mut client = Client::open(driver.uri(), deadline)?;

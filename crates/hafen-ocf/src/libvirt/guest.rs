@@ -1,4 +1,7 @@
-//! Looking at a guest and ending it, with libvirtd or without.
+//! Determines a VM's state and powers it off, with or without libvirtd.
+//!
+//! A VM keeps running when libvirtd dies, hangs or loses track of it. So the agent reports a VM as gone only after it has checked
+//! QEMU's processes or Xen's domains directly. Otherwise the cluster could start a second copy on the same disks.
 
 use std::time::Duration;
 
@@ -15,7 +18,7 @@ use crate::deadline::Deadline;
 use crate::operation::Operation;
 use crate::outcome::AgentError;
 
-/// A libvirtd that is silent for this long hangs; or for a third of the operation's timeout, if that is less.
+/// Timeout after which libvirtd counts as hung. A third of the operation's timeout applies if that is less.
 const ANSWER_LIMIT: Duration = Duration::from_secs(10);
 
 impl From<CallError> for AgentError {
@@ -24,12 +27,12 @@ impl From<CallError> for AgentError {
     }
 }
 
-/// What was seen of a guest.
+/// The result of inspecting a VM.
 pub(super) struct Sight {
     pub(super) state: State,
-    /// Only looked for where the guest does not run.
+    /// The mark in the domain's metadata. libvirtd is asked for it only if the VM is neither running nor off.
     pub(super) mark: Option<Mark>,
-    /// The connection with the domain, if libvirtd knows one; or why libvirtd could not be asked.
+    /// The connection and the domain, if libvirtd knows one. The error is the reason why libvirtd could not be used.
     pub(super) libvirt: Result<(Client, Option<Domain>), String>,
 }
 
@@ -38,7 +41,7 @@ impl Sight {
         Presence::of(self.state, self.mark)
     }
 
-    /// For what cannot be done without libvirtd.
+    /// Returns the connection and the domain, for calls that need libvirtd.
     pub(super) fn domain(&mut self) -> Result<(&mut Client, &Domain), AgentError> {
         match &mut self.libvirt {
             Ok((client, Some(domain))) => Ok((client, domain)),
@@ -48,13 +51,13 @@ impl Sight {
     }
 }
 
-/// A guest during one operation.
+/// The context of one operation on a VM.
 pub(super) struct Guest {
     pub(super) parameters: Parameters,
     pub(super) operation: Operation,
     pub(super) deadline: Deadline,
     pub(super) identity: Identity,
-    /// Whether it was seen running here, and not stopped since.
+    /// Whether the agent has seen the VM running on this host, and not stopped since.
     pub(super) is_noted: bool,
 }
 
@@ -67,7 +70,7 @@ impl Guest {
         Self { parameters, operation, deadline, identity, is_noted }
     }
 
-    /// Finds out which domain the resource is, unless it was seen running here.
+    /// Determines the resource's domain, unless the agent has recorded it as running here.
     pub(super) fn identify(&mut self) -> Result<(), AgentError> {
         if !self.is_noted {
             self.identity = naming::find(&self.parameters, self.deadline)?;
@@ -75,7 +78,7 @@ impl Guest {
         Ok(())
     }
 
-    /// A foreign copy that the cluster has adopted since is no longer foreign.
+    /// Drops the foreign mark of a copy that the cluster has adopted since.
     fn valid_mark(&self, mark: Option<Mark>) -> Option<Mark> {
         mark.filter(|mark| !(mark.is_foreign && self.is_noted))
     }
@@ -84,7 +87,7 @@ impl Guest {
         Identity { name: domain.name.clone(), uuid: Some(domain.uuid) }.note(&self.parameters.resource);
     }
 
-    /// When a question that is asked now must have its answer.
+    /// Returns the deadline for a libvirt call that begins now.
     pub(super) fn soon(&self) -> Deadline {
         self.deadline.at_most(ANSWER_LIMIT.min(self.operation.timeout / 3))
     }
@@ -93,7 +96,7 @@ impl Guest {
         Client::open(self.parameters.driver.uri(), deadline)
     }
 
-    /// What libvirtd says.
+    /// Queries libvirtd for the VM's state.
     pub(super) fn ask(&self, deadline: Deadline) -> Result<Sight, CallError> {
         let mut client = self.connect(deadline)?;
         let domain = client.find(&self.identity)?;
@@ -109,7 +112,8 @@ impl Guest {
         Ok(Sight { state, mark: self.valid_mark(mark), libvirt: Ok((client, domain)) })
     }
 
-    /// Asks libvirtd, after a restart if need be, or else the hypervisor. An error: nobody knows.
+    /// Queries libvirtd for the VM's state, and restarts it if necessary. If that fails or libvirtd reports the VM as off, checks
+    /// the hypervisor directly. An error means that the state is unknown.
     pub(super) fn look(&self) -> Result<Sight, AgentError> {
         let answer = self.ask(self.soon()).or_else(|error| {
             if matches!(error, CallError::Refused { .. }) {
@@ -140,10 +144,10 @@ impl Guest {
         Ok(Sight { state, mark: self.valid_mark(mark), libvirt: Err(why) })
     }
 
-    /// Powers the guest off. Success proves that it is gone.
+    /// Powers the VM off. Success proves that it is gone.
     pub(super) fn destroy(&self, sight: &mut Sight) -> Result<(), AgentError> {
         let failed = |error| AgentError::generic(format!("cannot power {} off: {error}", self.identity.name));
-        // Such a copy is one of two, and the other may be running.
+        // This copy is one of two. The other may be running, and needs the files' owner restored.
         let files = (!matches!(sight.presence(), Presence::Owned | Presence::Absent))
             .then(|| OwnedFiles::of(&self.identity))
             .flatten();
@@ -153,7 +157,7 @@ impl Guest {
         };
         match self.parameters.driver {
             Driver::Qemu => {
-                // First, since a process that hangs on its way out no longer shows its UUID.
+                // Find the processes first: one that hangs while it exits does not show its UUID.
                 let processes = qemu::processes(&self.identity).map_err(failed)?;
                 by_libvirt();
                 files.into_iter().for_each(OwnedFiles::restore);

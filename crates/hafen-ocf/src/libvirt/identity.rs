@@ -1,4 +1,4 @@
-//! Which domain a resource is: by its XML file, or by the note that is kept while it runs.
+//! Maps a resource to its domain: by its XML file, or by the record ("note") that the agent keeps while it runs.
 
 use std::fs::{self, File};
 use std::io::Read;
@@ -9,16 +9,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::outcome::{AgentError, OcfCode};
 
-/// The agent's own files; a boot empties it.
+/// Folder of the agent's state files. It is empty after a boot.
 pub(super) const STATE_DIR: &str = "/run/hafen/libvirt";
-/// libvirt takes no longer text.
+/// libvirt's limit for the size of a definition.
 const XML_BYTES_MAXIMUM: u64 = 4 << 20;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Uuid(pub(super) [u8; 16]);
 
 impl Uuid {
-    /// With or without dashes.
+    /// Parses a UUID with or without dashes.
     pub(super) fn parse(text: &str) -> Option<Self> {
         let digits = text.trim().replace('-', "");
         let number = u128::from_str_radix(&digits, 16).ok().filter(|_| digits.len() == 32)?;
@@ -51,12 +51,12 @@ impl Identity {
         Ok(Self { name, uuid })
     }
 
-    /// The domain that was last seen running as this resource. Its file may have changed or gone since.
+    /// Returns the domain that was last seen running as this resource. Its file may have been changed or deleted since.
     pub(super) fn noted(resource: &str) -> Option<Self> {
         serde_json::from_slice(&fs::read(note_path(resource)).ok()?).ok()
     }
 
-    /// The resources that were last seen running here, with their domains.
+    /// Returns the resources that were last seen running here, with their domains.
     pub(super) fn all_noted() -> impl Iterator<Item = (String, Self)> {
         let names = fs::read_dir(STATE_DIR)
             .into_iter()
@@ -69,7 +69,7 @@ impl Identity {
         })
     }
 
-    /// The names of those domains.
+    /// Returns the domain names of [`Self::all_noted`].
     pub(super) fn noted_names() -> Vec<String> {
         Self::all_noted().map(|(_, identity)| identity.name).collect()
     }
@@ -82,7 +82,7 @@ impl Identity {
     }
 
     pub(super) fn forget(resource: &str) {
-        // There may be none.
+        // The record may not exist.
         let _ = fs::remove_file(note_path(resource));
     }
 }
@@ -96,7 +96,7 @@ pub(super) struct Definition {
 
 impl Definition {
     pub(super) fn read(path: &Path) -> Result<Self, AgentError> {
-        // Another host may have a good file.
+        // `NotInstalled` rules out only this host. Another may have a valid file.
         Self::load(path)
             .map_err(|why| AgentError::new(OcfCode::NotInstalled, format!("{}: {why}", path.display())))
     }
@@ -115,7 +115,7 @@ impl Definition {
     pub(super) fn parse(bytes: Vec<u8>) -> Result<Self, Box<dyn std::error::Error>> {
         let identity = Identity::of(Document::parse_bytes(&bytes)?.root())?;
         let text = String::from_utf8(bytes)?;
-        // The declaration may name the encoding that the file had.
+        // Strip the XML declaration: it may name the file's original encoding.
         let text = text.trim_start_matches('\u{feff}').trim_start();
         let declared = text.strip_prefix("<?xml ").and_then(|rest| rest.split_once("?>"));
         Ok(Self { identity, xml: declared.map_or(text, |(_, rest)| rest).to_owned() })

@@ -1,4 +1,8 @@
-//! `start`, `stop` and `monitor`.
+//! The actions `start`, `stop` and `monitor` of `ocf:hafen:libvirt`.
+//!
+//! libvirtd may hang and complete a request later, and a broken migration may leave a paused copy that is older than the disks.
+//! So `start` destroys a leftover copy instead of resuming it, and creates the domain paused before it resumes it. `stop`
+//! succeeds only when the VM is gone. Otherwise the VM could run twice, or from outdated memory.
 
 use std::thread;
 use std::time::Duration;
@@ -14,15 +18,15 @@ use crate::operation::stored_definition;
 use crate::outcome::{AgentError, OcfCode};
 use crate::{cluster, image_locks, monitor_scripts, shared_disks};
 
-/// A guest that still boots misses the power button, so it is pressed again after this time.
+/// Interval at which the power button is pressed again, since a guest that is still booting misses it.
 const BUTTON_INTERVAL: Duration = Duration::from_secs(5);
-/// The part of a stop's timeout that is kept for powering a small VM off.
+/// The part of a stop's timeout that is reserved for powering a small VM off.
 const FORCE_RESERVE: Duration = Duration::from_secs(30);
-/// The kernel frees at least this much of a killed process's memory in a second, in bytes.
+/// Minimum rate at which the kernel frees a killed process's memory, in bytes per second.
 const FREED_PER_SECOND: u64 = 4 << 30;
-/// A stop gives up this long before its timeout at most, to report why.
+/// The part of a stop's timeout that is reserved, at most, for reporting a failure.
 const REPORT_RESERVE: Duration = Duration::from_secs(5);
-/// libvirt's Xen driver reports a guest that reboots as off, between the end of one domain and the start of the next.
+/// Time to wait for a rebooting Xen VM. libvirt reports it as off between the end of one domain and the start of the next.
 const XEN_REBOOT_WAIT: Duration = Duration::from_secs(10);
 const SCRIPT_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -40,7 +44,7 @@ pub(super) fn start(guest: &mut Guest) -> Result<(), AgentError> {
     let mut sight = guest.look()?;
     let is_there = sight.state == State::Running || guest.is_noted && sight.presence() == Presence::Owned;
     if !is_there {
-        // What is paused here may be older than its disks.
+        // A paused copy here may be older than its disks.
         guest.destroy(&mut sight)?;
         let (mut client, _) = sight.libvirt.map_err(AgentError::generic)?;
         if let Ok(defined) = hafen_domain::Guest::of_running(&definition.xml) {
@@ -52,7 +56,7 @@ pub(super) fn start(guest: &mut Guest) -> Result<(), AgentError> {
                 is_stored,
             )?;
         }
-        // Paused: a libvirtd that hangs may create it after the cluster has started it elsewhere.
+        // Create it paused: a hung libvirtd may complete the call after the cluster has started the VM elsewhere.
         let xml = hafen_domain::keeping_tpm_state(&definition.xml).unwrap_or(definition.xml);
         let domain = image_locks::when_unlocked(&guest.operation, guest.deadline, || {
             create_paused(guest, &mut client, &xml)
@@ -62,7 +66,7 @@ pub(super) fn start(guest: &mut Guest) -> Result<(), AgentError> {
         }
         guest.note(&domain);
         client.disable_autostart(&domain)?;
-        // The file may have been saved during a migration.
+        // Clear any migration mark: the definition may have been saved during a migration.
         client.set_metadata(&domain, None)?;
         client.resume(&domain)?;
     }
@@ -83,8 +87,8 @@ fn create_paused(guest: &Guest, client: &mut Client, xml: &str) -> Result<Domain
     })
 }
 
-/// How long before a stop's timeout the VM is powered off, and how long before it the agent gives up. A failed stop fences the host, so
-/// the time between the two must be enough to end a process with this much memory.
+/// Returns two times before a stop's timeout: when the VM is powered off, and when the agent gives up. A failed stop fences the
+/// host, so the time between them must be enough to end a process with this much memory.
 fn stop_reserves(timeout: Duration, resident_bytes: u64) -> (Duration, Duration) {
     let force = FORCE_RESERVE + Duration::from_secs(resident_bytes / FREED_PER_SECOND);
     (force.min(timeout / 2), REPORT_RESERVE.min(timeout / 10))
@@ -111,12 +115,12 @@ pub(super) fn stop(guest: &mut Guest) -> Result<(), AgentError> {
     guest.destroy(&mut sight)
 }
 
-/// Whether the guest shut down in time.
+/// Presses the power button until the guest has shut down. Returns whether it did so in time.
 fn shut_down(guest: &Guest, sight: &mut Sight, patience: Deadline) -> bool {
     while !patience.has_passed() {
         let round = patience.at_most(BUTTON_INTERVAL);
         if let Ok((client, domain)) = sight.domain() {
-            // It is refused while the guest goes down.
+            // libvirt refuses the call while the guest is shutting down.
             let _ = client.until(patience).shut_down(domain);
             let ended = round.poll(|| match client.until(guest.soon()).state(domain) {
                 Ok(state) => state.is_none_or(|state| State::of(state) == State::Off).then_some(Ok(())),
@@ -162,7 +166,7 @@ fn is_rebooting(guest: &Guest) -> bool {
 
 pub(super) fn monitor(guest: &Guest, is_probe: bool) -> Result<OcfCode, AgentError> {
     let degraded = |reason: String| AgentError::new(OcfCode::Degraded, reason);
-    // What ran here counts as running until the opposite is known.
+    // A VM that ran here counts as running until the opposite is known.
     let mut sight =
         guest.look().map_err(|error| if guest.is_noted { degraded(error.reason) } else { error })?;
     let is_in_doubt = sight.state == State::Off || sight.libvirt.is_err();
@@ -196,8 +200,11 @@ pub(super) fn monitor(guest: &Guest, is_probe: bool) -> Result<OcfCode, AgentErr
     sight.libvirt.map(|_| OcfCode::Success).map_err(|why| degraded(format!("the VM runs, but {why}")))
 }
 
-/// Full storage is as full after a restart and on other hosts, and powering off would lose the unwritten data. So the VM is resumed, and
-/// QEMU pauses it again until there is space. Another error may be this host's alone, and is a failure.
+/// Handles a VM that QEMU has paused for an I/O error.
+///
+/// A restart or another host does not help with full storage, and powering off would lose the unwritten data. So the monitor
+/// resumes the VM, and QEMU pauses it again until there is space. Any other error may affect only this host, and counts as a
+/// failure.
 fn after_io_error(guest: &Guest, sight: &mut Sight, is_probe: bool) -> AgentError {
     let degraded = |reason| AgentError::new(OcfCode::Degraded, reason);
     let resume_if_full = |(client, domain): (&mut Client, &Domain)| {

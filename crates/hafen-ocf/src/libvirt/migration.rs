@@ -1,4 +1,9 @@
-//! Live migration, and the steps that settle a broken one (`hafen_protocol::handover`).
+//! Live migration with libvirt, and the steps that recover a broken one (`hafen_protocol::handover`).
+//!
+//! During a migration both hosts have a copy of the VM, and after a failure libvirt by itself could run both. So the VM arrives
+//! paused, `migrate_to` succeeds only when the source's copy is gone, and only `migrate_from` resumes the target's. Each recovery
+//! step acts on its own host and reports what it finds there, and the cluster decides which copy continues. Two running copies
+//! would corrupt the disks.
 
 use std::net::IpAddr;
 use std::thread;
@@ -20,13 +25,14 @@ use super::{daemon, qemu};
 use crate::cluster;
 use crate::outcome::AgentError;
 
-/// The default number of connections for the memory. One is limited by the core that encrypts it.
+/// The default number of connections for the memory. A single one is limited by the CPU core that encrypts it.
 const STREAMS: u32 = 4;
-/// An older QEMU can crash, with its guest, when a migration with several encrypted connections breaks.
+/// First QEMU major version that gets several connections by default. An older one can crash, with its VM, when a migration with
+/// several encrypted connections breaks.
 const STREAMS_FROM_QEMU: u32 = 9;
 const ABORT_INTERVAL: Duration = Duration::from_millis(200);
 
-/// A host's first Corosync address: its name need not resolve.
+/// Returns a host's first Corosync address, because its name need not resolve.
 fn address_of(host: &str) -> Option<String> {
     let conf: CorosyncConf = std::fs::read_to_string(Paths::default().corosync_conf()).ok()?.parse().ok()?;
     conf.node(host)?.addresses.into_values().next().map(in_uri)
@@ -36,7 +42,7 @@ fn in_uri(address: String) -> String {
     if address.contains(':') { format!("[{address}]") } else { address }
 }
 
-/// `network` is the target's address in the site file's migration network.
+/// Builds the destination and options of a migration. `network` is the target's address in the site file's migration network.
 fn route(parameters: &Parameters, target: &str, address: &str, network: Option<IpAddr>) -> Route {
     let dedicated = parameters.migration_network_suffix.as_ref().map(|suffix| match target.split_once('.') {
         Some((host, domain)) => format!("{host}{suffix}.{domain}"),
@@ -45,7 +51,7 @@ fn route(parameters: &Parameters, target: &str, address: &str, network: Option<I
     let network = network.map(|address| in_uri(address.to_string()));
     let scheme = if parameters.driver == Driver::Qemu { "qemu" } else { "xen" };
     let uri = match parameters.migrates_by_ssh {
-        // By name, as in known_hosts.
+        // Use the host name, to match known_hosts.
         true => format!("{scheme}+ssh://{}/system?no_tty=1", dedicated.as_deref().unwrap_or(target)),
         false => format!("{scheme}+tls://{address}/system"),
     };
@@ -105,8 +111,8 @@ pub(super) fn migrate_to(guest: &Guest) -> Result<(), AgentError> {
     }
 }
 
-/// Cancels the jobs and forgets the snapshots for which libvirt refuses a migration. A drain would otherwise stop the guest, which ends them
-/// too. Waiting for a job would hold up the other guests of the host.
+/// Cancels the jobs and removes the snapshot records that make libvirt refuse a migration. A drain would otherwise stop the VM,
+/// which ends them too. Waiting for a job would hold up the host's other VMs.
 fn cancel_hindrances(
     guest: &Guest,
     client: &mut Client,
@@ -117,7 +123,7 @@ fn cancel_hindrances(
         eprintln!(
             "WARNING: this host shuts down, so libvirt's job on the VM, such as a backup, is cancelled"
         );
-        // It is refused if the job has just ended.
+        // libvirt refuses this if the job has just ended.
         let _ = client.abort_job(domain);
         guest.soon().poll(|| client.job(domain).is_ok_and(|job| job.is_none()).then_some(()));
     }
@@ -134,7 +140,7 @@ fn cancel_hindrances(
     Ok(())
 }
 
-/// The number of connections for the memory, if it is more than one.
+/// Returns the number of connections for the memory, or `None` for a single one.
 fn streams(guest: &Guest) -> Option<u32> {
     match guest.parameters.migration_streams {
         0 => qemu::major_version(&guest.identity, guest.soon())
@@ -144,16 +150,17 @@ fn streams(guest: &Guest) -> Option<u32> {
     }
 }
 
-/// The host of the other copy may have failed between its end and giving the files back.
+/// Gives the VM's files back to QEMU's user. The other host may have failed after ending its copy and before restoring their
+/// owner.
 fn reclaim_disks(guest: &Guest) {
     OwnedFiles::of(&guest.identity).into_iter().for_each(OwnedFiles::restore);
 }
 
-/// The cluster orders this when it has on record that the source's copy is gone.
+/// Resumes the copy that has arrived. The cluster orders this once it has on record that the source's copy is gone.
 pub(super) fn migrate_from(guest: &Guest) -> Result<(), AgentError> {
     let mut sight = guest.look()?;
     if sight.libvirt.is_err() && sight.presence() != Presence::Absent {
-        // This is the only copy, so it is worth the wait.
+        // This is the only copy, so wait for libvirtd until the deadline.
         sight = guest.deadline.poll(|| guest.ask(guest.deadline).ok()).unwrap_or(sight);
     }
     let (presence, stays_paused) = (sight.presence(), sight.mark.is_some_and(|mark| mark.was_suspended));
@@ -175,19 +182,19 @@ pub(super) fn migrate_from(guest: &Guest) -> Result<(), AgentError> {
     Ok(())
 }
 
-/// Ends the migration's job. Until then libvirtd may resume or destroy the source's copy by itself.
+/// Aborts the migration job and waits for its end. Until then libvirtd may resume or destroy the source's copy by itself.
 fn end_job(guest: &Guest) -> Result<Sight, AgentError> {
     let mut sight = guest.look()?;
     if sight.state == State::Off {
         return Ok(sight);
     }
     let (client, domain) = sight.domain()?;
-    // Without the mark the job is somebody else's.
+    // Without the agent's mark, the job is not the cluster's migration.
     while client.metadata(domain)?.is_some() && client.job(domain)?.is_some() {
         if guest.deadline.left() < guest.operation.timeout / 4 {
             return Err(AgentError::generic("libvirt does not end the migration job"));
         }
-        // It is refused in the last phase.
+        // libvirt refuses this in the migration's last phase.
         let _ = client.abort_job(domain);
         thread::sleep(ABORT_INTERVAL);
     }
@@ -224,14 +231,14 @@ pub(super) fn step(guest: &Guest, step: Step) -> Result<Found, AgentError> {
 fn on_target(guest: &Guest, step: Step) -> Result<Found, AgentError> {
     let mut sight = guest.look()?;
     match (sight.presence(), step) {
-        // Only libvirtd knows whether it runs, or could resume it.
+        // Only libvirtd knows whether the VM runs, and only it could resume the VM. Fail without it.
         (Presence::Owned | Presence::Outgoing, _) => sight.domain().map(|_| Found::Running),
         (Presence::Arrived, Step::Inspect) => sight.domain().map(|_| Found::Held),
         (Presence::Absent, _) | (Presence::Incoming, Step::Inspect) => Ok(Found::Absent),
         (Presence::Incoming | Presence::Arrived, _) => {
             guest.destroy(&mut sight)?;
             if sight.libvirt.is_err() {
-                // The migration is over, so this look may restart it.
+                // The migration is over, so this check may restart libvirtd.
                 guest.look()?;
             }
             Ok(Found::Absent)

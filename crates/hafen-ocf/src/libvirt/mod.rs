@@ -27,7 +27,7 @@ use guest::Guest;
 use identity::Definition;
 use parameters::Parameters;
 
-/// Runs an action with the parameters of the environment; the exit status.
+/// Runs an action with the parameters from the environment, and returns the exit status.
 pub(crate) fn main(action: &str) -> i32 {
     match action {
         "meta-data" => print!("{}", parameters::metadata()),
@@ -69,7 +69,7 @@ fn act(action: &str) -> Result<i32, AgentError> {
         "stop" => lifecycle::stop(&mut guest)?,
         "migrate_to" => verdict.and_then(|()| migration::migrate_to(&guest))?,
         "migrate_from" => migration::migrate_from(&guest)?,
-        // Each action reads its parameters anew. A failure here would restart the guest.
+        // Nothing to reload: each action reads its parameters again. A failure here would restart the VM.
         "reload-agent" => {}
         "validate-all" if guest.parameters.config.as_os_str().is_empty() => verdict?,
         "validate-all" => verdict.and_then(|()| Definition::read(&guest.parameters.config).map(drop))?,

@@ -1,4 +1,4 @@
-//! Which domain belongs to a resource that the agent has not seen running on this host.
+//! Finds the domain of a resource that the agent has not seen running on this host.
 //!
 //! A probe or stop may report "not running" only if it knows which domain to check, or if the host has no domain that could be
 //! the VM. A wrong guess lets the cluster start a second copy.
@@ -14,7 +14,7 @@ use crate::identify;
 use crate::outcome::{AgentError, OcfCode};
 use crate::xen::xl::Xl;
 
-/// The domain of the resource. The error names the domains that could be it.
+/// Returns the resource's domain. If it cannot be identified, the error names the candidates.
 pub(super) fn find(parameters: &Parameters, deadline: Deadline) -> Result<Identity, AgentError> {
     if let Ok(definition) = Definition::read(&parameters.config) {
         return Ok(cache(parameters, definition.identity));
@@ -22,7 +22,7 @@ pub(super) fn find(parameters: &Parameters, deadline: Deadline) -> Result<Identi
     let stem = parameters.config.file_stem().map(|stem| stem.to_string_lossy().into_owned());
     let name = parameters.name.clone().or(stem).unwrap_or_else(|| parameters.resource.clone());
     let guess = Identity { name, uuid: None };
-    // Nothing was ever started without a valid path.
+    // The parameter `name` identifies the domain. With neither a name nor a valid path, nothing was ever started.
     if parameters.name.is_some() || parameters.config.as_os_str().is_empty() {
         return Ok(guess);
     }
@@ -64,7 +64,7 @@ fn write(path: &Path, bytes: &[u8]) {
     }
 }
 
-/// What the file defined when it was last read, here or on another host.
+/// Returns the domain that the file defined when it was last read, here or on another host.
 fn cached(parameters: &Parameters) -> Option<Identity> {
     let (file, identity): (PathBuf, Identity) =
         serde_json::from_slice(&fs::read(path(parameters, "defined")).ok()?).ok()?;
@@ -80,10 +80,10 @@ fn cache(parameters: &Parameters, identity: Identity) -> Identity {
     identity
 }
 
-/// The outcome of an action on a domain that cannot be identified.
+/// Returns the result of an action on a domain that cannot be identified.
 ///
-/// A probe fails as "not configured", so that the cluster starts the VM nowhere. Only the stop that follows succeeds, and the one
-/// after a start that never began: a mistyped path must not have the host fenced.
+/// A probe fails as "not configured", so that the cluster starts the VM nowhere. A stop succeeds only once such a probe, or a
+/// start that could not read the file, has reported the problem: a mistyped path must not get the host fenced.
 pub(super) fn unidentified(
     parameters: &Parameters,
     action: &str,

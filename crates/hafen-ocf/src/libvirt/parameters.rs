@@ -120,7 +120,7 @@ A guest counts as running while its process exists, also when libvirtd is dead o
 
 A live migration leaves the guest paused on the target until the cluster knows that the source's copy is gone. If a migration fails, the guest stays where it was.";
 
-/// The metadata as XML.
+/// Returns the metadata as XML.
 pub(crate) fn metadata() -> String {
     let short = "Runs a virtual machine in libvirt";
     Agent {
@@ -169,7 +169,8 @@ pub(crate) struct Parameters {
 }
 
 impl Parameters {
-    /// The parameters, and the first that is wrong. Wrong ones count as not given: a stop that failed for one would have the host fenced.
+    /// Parses the parameters, and returns them with the first error. Invalid values count as not set, because a stop that failed
+    /// for one would get the host fenced.
     pub(crate) fn from_variables(
         variable: impl Fn(&str) -> Option<String>,
     ) -> (Self, Result<(), AgentError>) {

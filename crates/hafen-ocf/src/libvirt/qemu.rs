@@ -1,4 +1,4 @@
-//! A QEMU guest without libvirtd: its process, and the files that libvirtd keeps about it.
+//! Inspects and stops a QEMU domain without libvirtd, through its process and libvirtd's files about it.
 
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
@@ -16,7 +16,7 @@ use crate::qmp::Qmp;
 
 pub(super) const STATUS_DIR: &str = "/run/libvirt/qemu";
 const LOG_DIR: &str = "/var/log/libvirt/qemu";
-/// How much of the end of a domain's log is read.
+/// Limit of the bytes that are read from the end of a domain's log.
 const LOG_BYTES: u64 = 16 << 10;
 /// How long a failed start waits for QEMU's message in the log.
 const LOG_WAIT: Duration = Duration::from_secs(2);
@@ -25,7 +25,7 @@ const STATUS_HEAD_BYTES: u64 = 1024;
 /// How long QEMU gets to flush its disks before it is killed.
 const TERM_LIMIT: Duration = Duration::from_secs(3);
 
-/// libvirtd's record of a domain that it has started.
+/// libvirtd's status file of a domain that it has started.
 struct Status(Document);
 
 impl Status {
@@ -47,12 +47,13 @@ impl Status {
     }
 }
 
-/// The XML of a running domain, as libvirtd last wrote it down.
+/// Returns a running domain's XML from libvirtd's status file.
 pub(super) fn recorded_xml(identity: &Identity) -> Option<String> {
     Some(Status::of(identity)?.0.root().child("domain")?.to_xml())
 }
 
-/// libvirt's word for the reason of a pause. Only the beginning of the status file is read, since all domains are listed every 5 s.
+/// Returns libvirt's name for the reason of a pause. Reads only the beginning of the status file, since all domains are listed
+/// every 5 s.
 pub(super) fn pause_reason(name: &str) -> Option<String> {
     let mut head = Vec::new();
     File::open(Path::new(STATUS_DIR).join(format!("{name}.xml")))
@@ -64,7 +65,7 @@ pub(super) fn pause_reason(name: &str) -> Option<String> {
     Some(head.split_once("<domstatus state='paused' reason='")?.1.split_once('\'')?.0.to_owned())
 }
 
-/// The name and UUID that a process has as a QEMU.
+/// Returns the domain name and UUID from a QEMU process's command line.
 fn domain_of(pid: u32) -> Option<(String, Uuid)> {
     let line = fs::read(format!("/proc/{pid}/cmdline")).ok()?;
     let line = String::from_utf8_lossy(&line);
@@ -77,12 +78,12 @@ fn uuid_of(pid: u32) -> Option<Uuid> {
     domain_of(pid).map(|(_, uuid)| uuid)
 }
 
-/// The names of all domains that have a process, also those that libvirtd has lost track of.
+/// Returns the names of all domains that have a process, including those that libvirtd has lost track of.
 pub(super) fn process_names() -> io::Result<Vec<String>> {
     Ok(hafen_sys::process_ids()?.into_iter().filter_map(domain_of).map(|(name, _)| name).collect())
 }
 
-/// The name, UUID and process id of each domain that libvirtd has started and that still exists.
+/// Returns the name, UUID and process id of each domain that libvirtd has started and that still exists.
 pub(super) fn active() -> io::Result<Vec<(String, Uuid, u32)>> {
     let entries = match fs::read_dir(STATUS_DIR) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
@@ -104,7 +105,7 @@ pub(super) fn is_migrating(identity: &Identity) -> bool {
     })
 }
 
-/// The processes with the domain's UUID. A name is not enough: users can have guests of their own.
+/// Returns the processes with the domain's UUID. The name is not enough, because users can run VMs of their own.
 pub(super) fn processes(identity: &Identity) -> io::Result<Vec<PidFd>> {
     let uuids = [identity.uuid, Status::of(identity).and_then(|status| status.uuid())];
     let is_it = |pid: &u32| uuid_of(*pid).is_some_and(|uuid| uuids.contains(&Some(uuid)));
@@ -118,7 +119,7 @@ pub(super) fn processes(identity: &Identity) -> io::Result<Vec<PidFd>> {
     Ok(found)
 }
 
-/// The memory of the domain's process that is in use, without huge pages. It is 0 if that is unknown.
+/// Returns the resident memory of the domain's process without huge pages, or 0 if it is unknown.
 pub(super) fn resident_bytes(identity: &Identity) -> u64 {
     let read = || {
         let pid: u32 = Status::of(identity)?.0.root().attribute("pid")?.parse().ok()?;
@@ -129,7 +130,8 @@ pub(super) fn resident_bytes(identity: &Identity) -> u64 {
     read().unwrap_or(0) << 10
 }
 
-/// The last state that libvirtd wrote down, if the process exists.
+/// Returns the state and mark from libvirtd's status file. The state is off without a process, and running for a process without
+/// a status file.
 pub(super) fn look(identity: &Identity) -> io::Result<(State, Option<Mark>)> {
     if processes(identity)?.is_empty() {
         return Ok((State::Off, None));
@@ -138,7 +140,8 @@ pub(super) fn look(identity: &Identity) -> io::Result<(State, Option<Mark>)> {
         .map_or((State::Running, None), |status| (State::recorded(status.0.root()), status.mark())))
 }
 
-/// Presses the power button, and says whether the guest has shut down. QEMU's monitor answers only while libvirtd is dead.
+/// Presses the power button, and returns whether the guest has shut down. Returns `None` if QEMU's monitor cannot be reached: it
+/// answers only while libvirtd is dead.
 pub(super) fn press_button(identity: &Identity, deadline: Deadline) -> Option<bool> {
     let status = Status::of(identity)?;
     let socket = status.0.root().child("monitor")?.attribute("path")?;
@@ -167,7 +170,7 @@ pub(super) fn kill(identity: &Identity) -> bool {
     processes(identity).is_ok_and(|all| all.iter().all(|process| process.signal(Signal::KILL).is_ok()))
 }
 
-/// The major version of the QEMU that runs a domain. It is older than the installed one after an upgrade.
+/// Returns the major version of the QEMU process that runs a domain. After an upgrade it is older than the installed one.
 pub(super) fn major_version(identity: &Identity, deadline: Deadline) -> Option<u32> {
     let pid: u32 = Status::of(identity)?.0.root().attribute("pid")?.parse().ok()?;
     let text = crate::program::run(
@@ -178,7 +181,8 @@ pub(super) fn major_version(identity: &Identity, deadline: Deadline) -> Option<u
     text.split_once("version ")?.1.split('.').next()?.parse().ok()
 }
 
-/// Whether the kernel is still freeing the memory of a domain's process. libvirtd waits for that, and answers nothing about the domain.
+/// Whether the kernel is still freeing the memory of a domain's process. libvirtd waits for that, and meanwhile answers no call
+/// about the domain.
 pub(super) fn has_ending_process() -> bool {
     let pids = records().filter_map(|status| status.0.root().attribute("pid")?.parse::<u32>().ok());
     pids.into_iter().any(|pid| {
@@ -194,12 +198,12 @@ fn records() -> impl Iterator<Item = Status> {
         .filter_map(|path| Status::read(&path))
 }
 
-/// Whether libvirtd has started guests that it has not seen end.
+/// Whether libvirtd has started domains that it has not seen end.
 pub(super) fn has_records() -> bool {
     records().next().is_some()
 }
 
-/// Whether a guest is arriving here, or leaving by another way than this agent.
+/// Whether a VM is migrating to this host, or away from it in a migration that this agent did not start.
 pub(super) fn has_migration() -> bool {
     records().any(|status| {
         let root = status.0.root();
@@ -217,7 +221,8 @@ pub(super) fn log_length(identity: &Identity) -> u64 {
     log_file(identity).metadata().map_or(0, |file| file.len())
 }
 
-/// The end of a domain's log, at most from this offset on. One beyond its end means that the log was rotated.
+/// Reads the end of a domain's log, but nothing before `offset`. An offset beyond the end means that the log was rotated, and is
+/// ignored.
 fn log_end(identity: &Identity, offset: u64) -> io::Result<String> {
     let mut file = File::open(log_file(identity))?;
     let length = file.metadata()?.len();
@@ -228,20 +233,21 @@ fn log_end(identity: &Identity, offset: u64) -> io::Result<String> {
     Ok(String::from_utf8_lossy(&end).into_owned())
 }
 
-/// Why the QEMU that was started when the log had this length has ended. libvirt often reports only that its monitor has closed,
-/// because virtlogd writes the reason a moment later.
+/// Returns QEMU's error for a failed start. `offset` is the length of the log before that start. libvirt often reports only that
+/// the monitor has closed, because virtlogd writes the reason a moment later.
 pub(super) fn start_error(identity: &Identity, offset: u64, deadline: Deadline) -> Option<String> {
     deadline.at_most(LOG_WAIT).poll(|| first_error(&log_end(identity, offset).ok()?))
 }
 
-/// QEMU's first error in a log, with the line of its hint.
+/// Returns QEMU's first error in a log, with the following line, which may have a hint.
 fn first_error(log: &str) -> Option<String> {
     let is_error = |line: &&str| line.contains(" qemu-system-") && !line.contains("warning: ");
     let lines: Vec<_> = log.lines().skip_while(|line| !is_error(line)).take(2).collect();
     (!lines.is_empty()).then(|| lines.join(" "))
 }
 
-/// Whether a domain that is gone ended by a migration. It may also have run on here and crashed.
+/// Whether the log shows that the domain's last run ended by a migration. A domain that is gone may also have kept running here
+/// and crashed.
 pub(super) fn has_migrated(identity: &Identity) -> bool {
     log_end(identity, 0).is_ok_and(|end| ends_with_migration(&end))
 }

@@ -1,4 +1,5 @@
-//! The usual answer of a monitor, "it runs", found inside the executor on a connection that stays open.
+//! The fast path of a recurring monitor. It checks for the usual result, "running", inside the executor and on a persistent
+//! connection.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -11,12 +12,13 @@ use super::state::State;
 use crate::PARAMETER;
 use crate::deadline::Deadline;
 
-/// After this time the agent takes over.
+/// Timeout of the fast path. After it, the full agent runs.
 const LIMIT: Duration = Duration::from_millis(500);
 
 static CONNECTION: Mutex<Option<(Driver, Client)>> = Mutex::new(None);
 
-/// A check that is true only if the monitor of `ocf:hafen:AGENT` would succeed. Most agents have none.
+/// Returns a check that is true only if the monitor of `ocf:hafen:AGENT` would succeed. Only `libvirt` without monitor scripts
+/// has one.
 pub fn quick_check(
     agent: &str,
     resource: &str,

@@ -1,4 +1,8 @@
-//! What libvirt's states mean to the cluster.
+//! Maps libvirt's domain states to their meaning for the cluster.
+//!
+//! libvirt reports the same state for a VM that a user has paused and for a copy that a migration has delivered. So the agent
+//! puts a [`Mark`] into the domain before it migrates, and derives the [`Presence`] from both. Without the mark, a copy that
+//! arrived could count as the running VM while the source still owns it.
 
 use hafen_cib::Element;
 
@@ -9,18 +13,18 @@ use crate::description::escaped;
 pub(super) enum State {
     Off,
     Running,
-    /// By a user, or at the end of a migration to here.
+    /// Paused by a user, or at the end of a migration to this host.
     Suspended,
     PausedByMigration,
-    /// For a moment: a start, a snapshot, a shutdown.
+    /// Paused briefly, as for a start, a snapshot or a shutdown.
     Paused,
-    /// By QEMU, which has kept the failed request and repeats it when it is resumed.
+    /// Paused by QEMU, which keeps the failed request and retries it when the VM is resumed.
     PausedByIoError,
     Broken(&'static str),
 }
 
 impl State {
-    /// From the numbers of `virDomainState` and `virDomainPausedReason`.
+    /// Converts the codes of `virDomainState` and `virDomainPausedReason`.
     pub(super) fn of((state, reason): (u32, u32)) -> Self {
         match (state, reason) {
             (5, _) => Self::Off,
@@ -28,14 +32,14 @@ impl State {
             (3, 5) => Self::PausedByIoError,
             (3, 6) => Self::Broken("it is paused by its watchdog"),
             (3, 1) => Self::Suspended,
-            // 14: libvirt could not resume it afterwards.
+            // Reason 14: libvirt could not resume the VM after the migration.
             (3, 2 | 14) => Self::PausedByMigration,
             (3, _) => Self::Paused,
             _ => Self::Running,
         }
     }
 
-    /// From libvirtd's status file of a domain whose process exists.
+    /// Reads the state from libvirtd's status file. The domain's process must exist.
     pub(super) fn recorded(status: Element<'_>) -> Self {
         match (status.attribute("state"), status.attribute("reason")) {
             (Some("paused"), Some("user")) => Self::Suspended,
@@ -46,15 +50,16 @@ impl State {
     }
 }
 
-/// An element in the metadata of a domain that the cluster migrates. It travels with the domain, and tells a copy that has arrived from a
-/// guest that a user has paused.
+/// An element in the metadata of a domain that the cluster migrates. It travels with the domain, and distinguishes a copy that
+/// has arrived from a VM that a user has paused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Mark {
     /// This host is not the source.
     pub(super) has_arrived: bool,
-    /// A user had paused the guest, and it stays so.
+    /// A user had paused the VM before the migration, so it stays paused.
     pub(super) was_suspended: bool,
-    /// Not a migration: the cluster paused this copy, because somebody started it while the VM ran on another host.
+    /// Not a migration: the cluster paused this copy, because it was started outside the cluster while the VM ran on another
+    /// host.
     pub(super) is_foreign: bool,
 }
 
@@ -78,11 +83,11 @@ impl Mark {
     }
 }
 
-/// What this host has of a guest.
+/// The kind of copy of a VM that this host has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Presence {
     Absent,
-    /// It runs, or is paused for a reason of its own.
+    /// The VM runs here, or is paused for a reason other than the hand-over.
     Owned,
     /// The source's copy, paused for the hand-over.
     Outgoing,

@@ -1,4 +1,5 @@
-//! The transfer of a live migration, and when it has failed. Its limits follow the progress, since a large guest can need hours.
+//! Runs the transfer of a live migration, and detects its failure. A large VM can need hours, so the limits depend on the
+//! progress: a fixed timeout would either abort a healthy transfer or miss a stalled one.
 
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
@@ -13,18 +14,18 @@ use crate::outcome::AgentError;
 
 /// A transfer that sends nothing for this long has failed.
 const STALL_LIMIT: Duration = Duration::from_secs(60);
-/// The same before the first byte. The target's QEMU may first allocate all of the guest's memory.
+/// Timeout for the first byte. The target's QEMU may first allocate all of the VM's memory.
 const START_LIMIT: Duration = Duration::from_secs(600);
-/// The same while libvirtd does not report the progress.
+/// Timeout for a libvirtd that does not report the progress.
 const SILENCE_LIMIT: Duration = Duration::from_secs(180);
-/// A transfer that has sent the guest's memory this often will not end. QEMU slows the guest down by 99 % well before.
+/// A transfer that has sent the VM's memory this many times will not converge. QEMU throttles the VM by 99 % well before.
 const ROUNDS_MAXIMUM: u64 = 30;
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 const HAND_OVER_INTERVAL: Duration = Duration::from_millis(250);
-/// libvirt reports no progress for Xen, whose transfer ends after five rounds. It gets this long at most.
+/// Timeout of a whole Xen transfer. libvirt reports no progress for Xen, whose transfer ends after five rounds.
 const XEN_LIMIT: Duration = Duration::from_secs(4 * 3600);
 
-/// The progress of a transfer, at times since its beginning.
+/// The progress of a transfer. Times count from its beginning.
 #[derive(Default)]
 struct Progress {
     sent_bytes: u64,
@@ -33,7 +34,7 @@ struct Progress {
 }
 
 impl Progress {
-    /// Takes libvirtd's answer, if it gave one. Returns why the transfer has failed.
+    /// Records libvirtd's progress report, or `None` if it did not answer. Returns the reason if the transfer has failed.
     fn judge(&mut self, now: Duration, answer: Option<Job>) -> Option<String> {
         let Some(job) = answer else {
             return (now - self.answered_at >= SILENCE_LIMIT)
@@ -71,13 +72,13 @@ fn explain(guest: &Guest, error: CallError, progress: &Progress) -> String {
     }
 }
 
-/// How a transfer has succeeded.
+/// The way in which a successful transfer ended.
 #[derive(PartialEq, Eq)]
 pub(super) enum Ending {
     /// libvirt's call has returned.
     Returned,
-    /// libvirt has handed the guest over, and the source's QEMU is killed. Freeing its memory can take many seconds more, and the guest
-    /// would stay paused on the target for that long.
+    /// libvirt has handed the VM over, and the source's QEMU has got SIGKILL. The agent does not wait for its memory to be freed:
+    /// that can take many seconds, during which the VM would stay paused on the target.
     SourceKilled,
 }
 

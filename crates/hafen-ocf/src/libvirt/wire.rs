@@ -10,17 +10,17 @@ const PROGRAM: u32 = 0x2000_8086;
 const VERSION: u32 = 1;
 const CALL: u32 = 0;
 const REPLY: u32 = 1;
-/// Length, program, version, procedure, type, serial and status.
+/// Size of the header: length, program, version, procedure, type, serial and status.
 const HEADER_BYTES: usize = 28;
 /// libvirt's own limit.
 const PACKET_BYTES_MAXIMUM: usize = 32 << 20;
 
-/// Why a call has no result.
+/// The error of a libvirt call.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum CallError {
     #[error("libvirtd is not running ({0})")]
     Dead(io::Error),
-    /// It may still carry the call out.
+    /// The call timed out. libvirtd may still carry it out.
     #[error("libvirtd does not answer")]
     Silent,
     #[error("libvirtd's answer cannot be read")]
@@ -74,7 +74,7 @@ impl Arguments {
     }
 }
 
-/// The result of a call, read from its start.
+/// The body of a reply, with a read position.
 pub(super) struct Reply {
     bytes: Vec<u8>,
     at: usize,
@@ -105,7 +105,7 @@ impl Reply {
     }
 }
 
-/// A connection. It is of no more use after an error other than [`CallError::Refused`].
+/// A connection to libvirtd. It is unusable after any error other than [`CallError::Refused`].
 pub(super) struct Wire {
     stream: UnixStream,
     serial: u32,

@@ -1,4 +1,4 @@
-//! A Xen guest without libvirtd: `xl` sees and destroys it.
+//! Inspects and stops a Xen domain with `xl`, without libvirtd.
 
 use std::io;
 
@@ -20,7 +20,7 @@ pub(super) fn look(identity: &Identity, deadline: Deadline) -> io::Result<State>
     })
 }
 
-/// Asks the guest to shut down, and says whether it has.
+/// Asks the guest to shut down, and returns whether it has. Returns `None` if the domain cannot be found.
 pub(super) fn press_button(identity: &Identity, deadline: Deadline) -> Option<bool> {
     let domain = find(identity, deadline).ok()??;
     Some(Xl { deadline }.run("shutdown", &["--wait", "-F", &domain.id.to_string()]).is_ok())

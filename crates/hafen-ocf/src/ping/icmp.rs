@@ -1,8 +1,8 @@
-//! ICMP echo over IPv4 and IPv6: many addresses at once, without a program.
+//! ICMP echo over IPv4 and IPv6, to many addresses at once and without an external program.
 //!
-//! All addresses of a family share one socket and are asked at the same time; whoever has not answered is asked again in
-//! the next attempt. So the whole takes as long as one silent address, not as long as all of them. An answer counts when
-//! it comes from the address that was asked and carries this run's token.
+//! All addresses of a family share one socket and are pinged at the same time. Each attempt repeats the request to those that
+//! have not replied. So the total time is that of one unreachable address, not the sum of all. A reply counts if it comes from
+//! the pinged address and carries this run's token.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -18,32 +18,32 @@ use crate::deadline::Deadline;
 const HEADER_BYTES: usize = 8;
 /// Bytes of the payload: the token.
 const TOKEN_BYTES: usize = 16;
-/// The longest datagram that is looked at, an IPv4 header with options included.
+/// Size of the receive buffer, which includes an IPv4 header with options.
 const DATAGRAM_BYTES: usize = 1500;
-/// The least time for one look at a socket: the kernel takes 0 for "for ever".
+/// Minimum read timeout: the kernel treats 0 as no timeout.
 const SHORTEST_WAIT: Duration = Duration::from_millis(1);
 
-/// How patient a ping is.
+/// The retry and timeout settings of a ping.
 #[derive(Clone, Copy, Debug)]
 pub struct Patience {
-    /// How often an address is asked.
+    /// Limit of echo requests to each address.
     pub attempts: u32,
-    /// How long each attempt waits for answers.
+    /// The time for which each attempt waits for replies.
     pub timeout: Duration,
-    /// When all ends, whatever has been attempted.
+    /// The overall deadline, even if attempts remain.
     pub deadline: Deadline,
 }
 
-/// What a round of echoes found.
+/// The result of a ping.
 #[derive(Debug, Default)]
 pub struct Answers {
     /// The addresses that answered.
     pub reached: BTreeSet<SocketAddr>,
-    /// What kept this host from asking at all (no permission), a sentence for each family.
+    /// The errors that prevented any request, such as a missing permission. At most one for each address family.
     pub faults: Vec<String>,
 }
 
-/// Which addresses answer. Ports do not matter.
+/// Pings the addresses, and returns those that reply. Ports are ignored.
 pub fn reachable(addresses: &[SocketAddr], patience: Patience) -> Answers {
     let (v4, v6): (Vec<SocketAddr>, Vec<SocketAddr>) =
         addresses.iter().copied().partition(SocketAddr::is_ipv4);
@@ -86,8 +86,8 @@ impl Family {
         }
     }
 
-    /// A raw socket, or one for echoes only, which needs no privilege where `net.ipv4.ping_group_range` permits it. True
-    /// where what is received begins with an IPv4 header.
+    /// Opens a raw socket, or else an ICMP datagram socket, which needs no privilege if `net.ipv4.ping_group_range` permits it.
+    /// The flag is true if received data begins with an IPv4 header.
     fn open(self) -> io::Result<(UdpSocket, bool)> {
         let (domain, protocol) = match self {
             Self::V4 => (AddressFamily::INET, ipproto::ICMP),
@@ -104,7 +104,7 @@ impl Family {
     }
 }
 
-/// Asks all addresses of a family.
+/// Pings all addresses of one family.
 fn ask(family: Family, addresses: &[SocketAddr], patience: Patience) -> io::Result<BTreeSet<SocketAddr>> {
     let (socket, has_header) = family.open()?;
     let token = token();
@@ -116,7 +116,7 @@ fn ask(family: Family, addresses: &[SocketAddr], patience: Patience) -> io::Resu
         }
         let request = request(family, attempt, &token);
         for address in &silent {
-            // An address without a route is as silent as any other; it may have one at the next attempt.
+            // An address without a route counts as not replying. It may have one at the next attempt.
             let _ = socket.send_to(&request, address);
         }
         let round = patience.deadline.at_most(patience.timeout);
@@ -134,18 +134,18 @@ fn ask(family: Family, addresses: &[SocketAddr], patience: Patience) -> io::Resu
     Ok(reached)
 }
 
-/// The next datagram, or nothing when none comes before the deadline.
+/// Returns the next datagram, or `None` if none arrives before the deadline.
 fn receive(socket: &UdpSocket, deadline: Deadline) -> io::Result<Option<(SocketAddr, Vec<u8>)>> {
     socket.set_read_timeout(Some(deadline.left().max(SHORTEST_WAIT)))?;
     let mut buffer = [0; DATAGRAM_BYTES];
     match socket.recv_from(&mut buffer) {
         Ok((length, from)) => Ok(Some((from, buffer[..length].to_vec()))),
-        // Beside the time that is up: errors that an earlier echo came back with ("no route to host").
+        // A timeout, or an error caused by an earlier echo request ("no route to host").
         Err(_) => Ok(None),
     }
 }
 
-/// What tells this run's echoes from everybody else's: the process and the time.
+/// Returns the payload that identifies this run's echoes: the process id and the time.
 fn token() -> [u8; TOKEN_BYTES] {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let number = (u128::from(std::process::id()) << 96) | (since.as_nanos() & ((1 << 96) - 1));
@@ -164,7 +164,7 @@ fn request(family: Family, attempt: u32, token: &[u8; TOKEN_BYTES]) -> Vec<u8> {
     message
 }
 
-/// The Internet checksum (RFC 1071) of a message whose checksum is 0. For IPv6 the kernel makes it.
+/// Returns the Internet checksum (RFC 1071) of a message whose checksum field is 0. For IPv6 the kernel computes it.
 fn checksum(message: &[u8]) -> u16 {
     let word = |pair: &[u8]| u32::from(pair[0]) << 8 | u32::from(pair.get(1).copied().unwrap_or(0));
     let mut sum: u32 = message.chunks(2).map(word).sum();
@@ -174,7 +174,7 @@ fn checksum(message: &[u8]) -> u16 {
     !u16::try_from(sum).unwrap_or(u16::MAX)
 }
 
-/// An IPv4 datagram's contents; nothing if it is none.
+/// Returns an IPv4 datagram's payload, which is empty if the datagram is truncated.
 fn without_header(datagram: &[u8]) -> &[u8] {
     let words = datagram.first().map_or(0, |first| usize::from(first & 0x0f));
     datagram.get(words * 4..).unwrap_or_default()

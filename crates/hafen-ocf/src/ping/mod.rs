@@ -1,4 +1,4 @@
-//! The agent `ocf:hafen:ping`: how many of some addresses this host reaches, as a transient attribute of the host.
+//! The agent `ocf:hafen:ping`. It sets a transient attribute of the host from the number of listed addresses that reply.
 
 pub mod icmp;
 pub mod metadata;
@@ -23,16 +23,16 @@ use crate::outcome::{AgentError, OcfCode};
 use icmp::Patience;
 use parameters::Parameters;
 
-/// Addresses of one name that are asked, at most.
+/// Limit of the addresses that are pinged for one name.
 const ADDRESSES_PER_NAME: usize = 8;
-/// How long name service may take: addresses that are there already are asked meanwhile in vain.
+/// Timeout of name resolution. No address is pinged until it ends, not even a literal one.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long one request to the daemon may take.
+/// Timeout of one request to the daemon.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-/// The pause before the daemon is asked again.
+/// Retry interval of requests to the daemon.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Runs an action with the parameters of the environment; the exit status.
+/// Runs an action with the parameters from the environment, and returns the exit status.
 pub(crate) fn main(action: &str) -> i32 {
     match action {
         "meta-data" => {
@@ -57,8 +57,8 @@ pub(crate) fn main(action: &str) -> i32 {
     }
 }
 
-/// To end it, and to see that it does not run, no address is needed. A stop that failed for a wrong parameter would have one host after
-/// the other fenced.
+/// Returns fallback parameters for a stop, or for a monitor of a stopped resource, if the real ones are invalid. Neither needs an
+/// address. A stop that failed for an invalid parameter would get one host after the other fenced.
 fn of_what_may_run(action: &str) -> Option<Parameters> {
     let needed = |variable: &str| match variable.strip_prefix(PARAMETER) {
         Some("host_list") => Some("localhost".to_owned()),
@@ -91,7 +91,8 @@ fn start(parameters: &Parameters, operation: &Operation, deadline: Deadline) -> 
     update(parameters, operation, deadline)
 }
 
-/// Stopped is stopped: an attribute that cannot be deleted now goes with the host's daemon.
+/// Removes the state file and the attribute. Succeeds even if the attribute cannot be deleted, since it disappears with the
+/// host's daemon.
 fn stop(parameters: &Parameters, deadline: Deadline) -> Result<OcfCode, AgentError> {
     match fs::remove_file(&parameters.state) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => {
@@ -124,7 +125,7 @@ fn update(parameters: &Parameters, operation: &Operation, deadline: Deadline) ->
     }
     match tell(parameters, Some(score), deadline) {
         Ok(()) => {}
-        // Without a daemon nobody plans by the old value either; what comes back with it is told by the next monitor.
+        // Without a daemon, no plan uses the old value either. The next monitor sets the attribute once the daemon is back.
         Err(error)
             if matches!(error.kind(), "no-daemon" | "no-coordinator" | "unknown-outcome" | "timeout") =>
         {
@@ -144,7 +145,7 @@ fn update(parameters: &Parameters, operation: &Operation, deadline: Deadline) ->
     }
 }
 
-/// The hosts of the list that do not answer, in its order.
+/// Returns the entries of `hosts` that do not reply, in the same order.
 fn silent(hosts: &[String], patience: Patience) -> Result<Vec<String>, AgentError> {
     let addresses = addresses(hosts, patience.deadline.at_most(RESOLVE_TIMEOUT));
     let all: Vec<SocketAddr> = addresses.values().flatten().copied().collect();
@@ -158,7 +159,7 @@ fn silent(hosts: &[String], patience: Patience) -> Result<Vec<String>, AgentErro
     Ok(hosts.iter().filter(|host| !answers_one(host)).cloned().collect())
 }
 
-/// The addresses of hosts. Addresses are taken as they are; names are looked up all at once, until the deadline.
+/// Returns the addresses of each host. Literal addresses are parsed, and names are resolved in parallel until the deadline.
 fn addresses(hosts: &[String], deadline: Deadline) -> BTreeMap<String, Vec<SocketAddr>> {
     let mut known = BTreeMap::new();
     let (sender, receiver) = mpsc::channel();
@@ -170,7 +171,7 @@ fn addresses(hosts: &[String], deadline: Deadline) -> BTreeMap<String, Vec<Socke
         }
         let (sender, host) = (sender.clone(), host.clone());
         asked += 1;
-        // Nobody waits for a thread that hangs in name service: it ends with the agent.
+        // The thread is not joined. If name resolution hangs, the thread ends with the agent.
         thread::spawn(move || {
             let found =
                 (host.as_str(), 0).to_socket_addrs().map(|all| all.take(ADDRESSES_PER_NAME).collect());
@@ -186,7 +187,7 @@ fn addresses(hosts: &[String], deadline: Deadline) -> BTreeMap<String, Vec<Socke
     known
 }
 
-/// An address as it is written, a link-local one with its interface (`fe80::1%eth0`).
+/// Parses a literal address, including a link-local one with its interface (`fe80::1%eth0`).
 fn literal(text: &str) -> Option<SocketAddr> {
     if let Ok(address) = text.parse::<IpAddr>() {
         return Some(SocketAddr::new(address, 0));

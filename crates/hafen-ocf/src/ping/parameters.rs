@@ -1,4 +1,4 @@
-//! The parameters of `ocf:hafen:ping`: read from the environment and checked.
+//! Parses and validates the parameters of `ocf:hafen:ping`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -6,9 +6,9 @@ use std::time::Duration;
 use crate::outcome::{AgentError, OcfCode};
 use crate::values::parse_time;
 
-/// Hosts in the list, at most: all are asked in one breath.
+/// Limit of the entries of `host_list`, which are all pinged at once.
 pub const HOSTS_MAXIMUM: usize = 64;
-/// The default folder of the state.
+/// The default folder of the state file.
 pub const STATE_DIR: &str = "/run/resource-agents";
 
 /// The names and defaults of the parameters.
@@ -23,29 +23,29 @@ pub const DEFAULTS: [(&str, &str); 8] = [
     ("state", ""),
 ];
 
-/// What is pinged, and what is made of it.
+/// The validated parameters of a ping resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Parameters {
-    /// Addresses and names.
+    /// The addresses and host names to ping.
     pub hosts: Vec<String>,
-    /// The attribute.
+    /// The name of the attribute.
     pub name: String,
-    /// What each host that answers counts.
+    /// The score for each host that replies.
     pub multiplier: u64,
-    /// How long a change of the attribute waits for further ones.
+    /// Delay before a change of the attribute takes effect, to collect further changes.
     pub dampen: Duration,
-    /// How often a host is asked.
+    /// Limit of echo requests to each host.
     pub attempts: u32,
-    /// How long each attempt waits.
+    /// Timeout of each attempt.
     pub timeout: Duration,
     /// A score below this is a failure.
     pub failure_score: Option<u64>,
-    /// The file that says that the resource is started.
+    /// The file that exists while the resource is started.
     pub state: PathBuf,
 }
 
 impl Parameters {
-    /// Reads the parameters from variables, by their full names (`OCF_RESKEY_host_list`, `OCF_RESOURCE_INSTANCE`).
+    /// Reads the parameters from environment variables. `variable` gets a full name, such as `OCF_RESKEY_host_list`.
     pub fn from_variables(variable: impl Fn(&str) -> Option<String>) -> Result<Self, AgentError> {
         let text = |name: &str| -> String {
             let given = variable(&format!("OCF_RESKEY_{name}")).map(|value| value.trim().to_owned());

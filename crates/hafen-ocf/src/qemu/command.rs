@@ -1,4 +1,4 @@
-//! QEMU's command line for a virtual machine. The receiver of a live migration builds the same from the same parameters.
+//! Builds QEMU's command line for a VM. The receiver of a live migration builds the same one from the same parameters.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -8,16 +8,15 @@ use rustix::fs::{CWD, Mode, OFlags};
 use super::instance::Instance;
 use super::parameters::Parameters;
 
-/// How the guest comes to life.
+/// The way in which a VM comes to run on this host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Arrival {
-    /// By booting.
     Boot,
-    /// By live migration: QEMU waits for it, and does not run it before it is told to.
+    /// QEMU waits for a live migration, and keeps the VM paused until it is resumed explicitly.
     Migration,
 }
 
-/// Text inside of an option's value: QEMU takes a doubled comma as one.
+/// Escapes text for an option's value. QEMU reads a doubled comma as a literal one.
 fn value(text: &str) -> String {
     text.replace(',', ",,")
 }
@@ -26,12 +25,13 @@ fn path_value(path: &Path) -> String {
     value(&path.to_string_lossy())
 }
 
-/// The argument that tells this instance's QEMU from every other process that this host sees.
+/// Returns the argument that distinguishes this instance's QEMU from every other process on this host.
 pub fn mark(instance: &Instance) -> String {
     format!("unix:{},server=on,wait=off", path_value(&instance.control_socket()))
 }
 
-/// The cache mode for a disk where none was chosen: past the host's cache if the file system can, else written through.
+/// Returns a disk's cache mode. `auto` bypasses the host's cache if the file system has direct I/O, and is `writethrough`
+/// otherwise.
 fn cache_mode<'a>(parameters: &'a Parameters, disk: &Path) -> &'a str {
     if parameters.disk_cache != "auto" {
         return &parameters.disk_cache;
@@ -43,7 +43,7 @@ fn cache_mode<'a>(parameters: &'a Parameters, disk: &Path) -> &'a str {
     }
 }
 
-/// The socket of the guest's serial port: the one that the parameters name, else one beside the log.
+/// Returns the socket of the serial port: `serial` itself if it ends in `.sock`, or else one in the instance's folder.
 fn serial_socket(instance: &Instance, serial: &Path) -> PathBuf {
     match serial.extension().is_some_and(|extension| extension == "sock") {
         true => serial.to_owned(),
@@ -51,7 +51,7 @@ fn serial_socket(instance: &Instance, serial: &Path) -> PathBuf {
     }
 }
 
-/// The consoles of a guest that runs with these parameters.
+/// Returns the kind and socket of each console of a VM with these parameters.
 pub fn consoles(instance: &Instance, parameters: &Parameters) -> Vec<(&'static str, PathBuf)> {
     let serial = parameters.serial.as_ref().map(|serial| ("serial", serial_socket(instance, serial)));
     let screen = parameters.screen.then(|| ("screen", instance.screen_socket()));
@@ -62,7 +62,7 @@ fn push(arguments: &mut Vec<OsString>, words: &[&str]) {
     arguments.extend(words.iter().map(OsString::from));
 }
 
-/// The arguments of QEMU's program; `accel` is `kvm` or `tcg`.
+/// Returns QEMU's arguments. `accel` is `kvm` or `tcg`.
 pub fn arguments(
     instance: &Instance,
     parameters: &Parameters,
@@ -81,7 +81,7 @@ pub fn arguments(
     };
     push(&mut arguments, &["-cpu", cpu, "-smp", &parameters.cpus.to_string()]);
     push(&mut arguments, &["-m", &format!("{}M", parameters.memory_mib)]);
-    // One socket for whoever acts, one for whoever looks: QEMU serves one client on each at a time.
+    // One QMP socket for actions and one for monitors: QEMU serves only one client at a time on each.
     push(&mut arguments, &["-qmp", &mark(instance)]);
     let monitor = path_value(&instance.monitor_socket());
     push(&mut arguments, &["-qmp", &format!("unix:{monitor},server=on,wait=off")]);
@@ -95,7 +95,8 @@ pub fn arguments(
     for (number, disk) in parameters.disks.iter().enumerate() {
         let (format, cache) = (&parameters.disk_format, cache_mode(parameters, disk));
         let file = path_value(disk);
-        // A lock that cannot be taken must fail the start: locking=on, not auto. Of block devices other hosts see no lock.
+        // locking=on, not auto, so that the start fails if the lock cannot be taken. Other hosts do not see a lock on a block
+        // device.
         let drive =
             format!("if=none,id=disk{number},file={file},format={format},cache={cache},file.locking=on");
         push(&mut arguments, &["-drive", &drive]);

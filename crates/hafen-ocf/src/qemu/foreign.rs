@@ -1,4 +1,4 @@
-//! Finds a QEMU that somebody started by calling the agent, and pauses it.
+//! Finds and pauses a QEMU that was started outside the cluster, by calling the agent directly.
 
 use hafen_sys::ProcessIdentity;
 use hafen_vm::WatchedVm;
@@ -9,7 +9,7 @@ use super::parameters::STATE_DIR;
 use crate::deadline::Deadline;
 use crate::qmp::{Qmp, QmpError};
 
-/// The instance of a VM, if it has a process on this host.
+/// Returns a VM's instance and process, if it has a process on this host.
 pub(crate) fn find(vm: &WatchedVm) -> Option<(Instance, ProcessIdentity)> {
     let folder = vm.state_dir.as_deref().unwrap_or(STATE_DIR);
     let instance = Instance::in_state_dir(folder.as_ref(), vm.name.as_ref().unwrap_or(&vm.id));
@@ -26,7 +26,7 @@ pub(crate) fn inspect(instance: &Instance, deadline: Deadline) -> Result<(bool, 
     Ok((qmp.run_state(deadline)? == "running", !is_idle))
 }
 
-/// Pauses the VM. The note keeps later probes from reporting a failure.
+/// Pauses the VM. The note [`Note::Foreign`] makes later probes report this copy as not running.
 pub(crate) fn pause(instance: &Instance, deadline: Deadline) -> Result<(), String> {
     let _lock = instance.lock(deadline)?;
     instance.write_note(Note::Foreign, &true)?;

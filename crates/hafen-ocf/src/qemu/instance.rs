@@ -34,60 +34,60 @@ use crate::deadline::Deadline;
 use crate::outcome::{AgentError, OcfCode};
 use crate::qmp::{Qmp, QmpError};
 
-/// How much of QEMU's last words goes into an error.
+/// Limit of the bytes from the end of QEMU's log that go into an error.
 const LOG_TAIL_BYTES: usize = 600;
-/// How long a killed process may take to end.
+/// Timeout for a killed process to exit.
 const KILL_LIMIT: Duration = Duration::from_secs(10);
-/// Where QEMU's program is looked for.
+/// The search path for the QEMU executable.
 const PROGRAM_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-/// The place of one virtual machine on this host.
+/// A VM's name and state folder on this host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Instance {
     name: String,
     folder: PathBuf,
 }
 
-/// How a virtual machine was started.
+/// The settings with which a VM was started.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Launch {
-    /// The parameters then; the configuration may have changed since.
+    /// The parameters at the start. The configuration may have changed since.
     pub parameters: Parameters,
     /// `kvm` or `tcg`.
     pub accel: String,
 }
 
-/// What became of a guest that was to arrive by live migration.
+/// The state of an incoming live migration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Fate {
-    /// It is on its way, and may not run here yet.
+    /// The migration is in progress, and the VM must not run here yet.
     Waiting,
-    /// It was allowed to run here.
+    /// The migration was committed: the VM was allowed to run here.
     Arrived,
-    /// It never ran here, and never will.
+    /// The incoming copy was dropped, and will never run here.
     Abandoned,
 }
 
-/// A live migration to this host. This note outlives QEMU: a sender that lost its receiver may still ask.
+/// The record of a live migration to this host. It outlives QEMU, because a sender that lost its connection may still ask for the
+/// result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Arriving {
-    /// Tells this migration from all others of the same virtual machine.
+    /// Distinguishes this migration from all others of the same VM.
     pub token: String,
-    /// What became of it.
     pub fate: Fate,
 }
 
-/// A live migration from this host that has not been settled.
+/// The record of a live migration from this host whose result is not settled yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outgoing {
-    /// Tells this migration from all others of the same virtual machine.
+    /// Distinguishes this migration from all others of the same VM.
     pub token: String,
-    /// The address of the other host's receiver.
+    /// The socket of the target's receiver.
     pub receiver: PathBuf,
 }
 
-/// A note in an instance's folder.
+/// A JSON state file in an instance's folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Note {
     /// A [`Launch`].
@@ -96,7 +96,7 @@ pub enum Note {
     Arrival,
     /// An [`Outgoing`].
     Outgoing,
-    /// `true`: the cluster paused this copy, because somebody started it while the VM ran on another host.
+    /// `true`: the cluster paused this copy, because it was started outside the cluster while the VM ran on another host.
     Foreign,
     /// The [`hafen_vm::Pause`] that the last monitor found.
     Pause,
@@ -114,53 +114,52 @@ impl Note {
     }
 }
 
-/// The right to change an instance, until it is dropped or its process ends.
+/// The exclusive lock for changing an instance. It is held until it is dropped or its process ends.
 #[derive(Debug)]
 pub struct Lock(#[expect(dead_code, reason = "held for its lock")] File);
 
-/// What can be seen of an instance.
+/// The result of inspecting an instance.
 #[derive(Debug)]
 pub enum Sight {
     /// There is no QEMU.
     Absent,
-    /// There is a QEMU, and it does not answer.
+    /// QEMU's process exists, but does not answer.
     Unreachable(ProcessIdentity, QmpError),
-    /// The guest's run state in QEMU's words, and the connection that it was read over.
+    /// QEMU's process, the VM's QMP run state, and the connection over which that was read.
     Seen(ProcessIdentity, String, Qmp),
 }
 
 impl Instance {
-    /// The place of the virtual machine with these parameters.
+    /// Returns the instance of the VM with these parameters.
     pub fn of(parameters: &Parameters) -> Self {
         Self { name: parameters.name.clone(), folder: parameters.instance_dir() }
     }
 
-    /// The place of a name in a folder of states.
+    /// Returns the instance of the VM `name` in `state_dir`.
     pub fn in_state_dir(state_dir: &Path, name: &str) -> Self {
         Self { name: name.into(), folder: state_dir.join(name) }
     }
 
-    /// The virtual machine's name.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// QMP for whoever acts.
+    /// Returns the QMP socket for actions that change the VM.
     pub fn control_socket(&self) -> PathBuf {
         self.folder.join("control.sock")
     }
 
-    /// QMP for whoever only looks.
+    /// Returns the QMP socket for monitors.
     pub fn monitor_socket(&self) -> PathBuf {
         self.folder.join("monitor.sock")
     }
 
-    /// The guest's serial port, where the parameters name no other socket.
+    /// Returns the socket of the serial port, which is used unless the parameters name another.
     pub fn serial_socket(&self) -> PathBuf {
         self.folder.join("serial.sock")
     }
 
-    /// The guest's screen, by VNC.
+    /// Returns the socket of the VNC server.
     pub fn screen_socket(&self) -> PathBuf {
         self.folder.join("screen.sock")
     }
@@ -169,7 +168,7 @@ impl Instance {
         AgentError::generic(format!("{}: {what}: {error}", self.folder.display()))
     }
 
-    /// Makes the folder and takes its lock, waiting for another holder until the deadline.
+    /// Creates the folder and takes its lock. Waits for another holder until the deadline.
     pub fn lock(&self, deadline: Deadline) -> Result<Lock, AgentError> {
         let make = || -> io::Result<File> {
             fs::DirBuilder::new().recursive(true).mode(0o700).create(&self.folder)?;
@@ -188,13 +187,13 @@ impl Instance {
         }
     }
 
-    /// A note, if it is there and sound.
+    /// Reads a note. Returns `None` if it is missing or invalid.
     pub fn note<T: DeserializeOwned>(&self, note: Note) -> Option<T> {
         let text = fs::read(self.folder.join(note.file_name())).ok()?;
         serde_json::from_slice(&text).ok()
     }
 
-    /// Whether a guest is to arrive here and must not run yet.
+    /// Whether a migration to this host is in progress, so that the VM must not run yet.
     pub fn awaits_arrival(&self) -> bool {
         self.note::<Arriving>(Note::Arrival).is_some_and(|arrival| arrival.fate == Fate::Waiting)
     }
@@ -204,7 +203,7 @@ impl Instance {
         self.awaits_arrival() || run_state == "paused" && self.note(Note::Foreign) == Some(true)
     }
 
-    /// Writes a note as a whole: a reader finds the old one or the new one.
+    /// Writes a note atomically.
     pub fn write_note<T: Serialize>(&self, note: Note, content: &T) -> Result<(), AgentError> {
         let path = self.folder.join(note.file_name());
         let write = || -> io::Result<()> {
@@ -216,7 +215,7 @@ impl Instance {
         write().map_err(|error| self.io_error("cannot write a note", &error))
     }
 
-    /// Removes a note.
+    /// Removes a note, if it exists.
     pub fn remove_note(&self, note: Note) -> Result<(), AgentError> {
         self.remove_file(note.file_name())
     }
@@ -230,7 +229,8 @@ impl Instance {
         }
     }
 
-    /// Removes all that a QEMU that has ended leaves behind, except its log and the fate of who was to arrive.
+    /// Removes the files of a QEMU that has exited, except its log and the arrival note. Marks an arrival in progress as
+    /// abandoned.
     pub fn clean(&self) -> Result<(), AgentError> {
         if let Some(arrival) = self.note::<Arriving>(Note::Arrival)
             && arrival.fate == Fate::Waiting
@@ -251,7 +251,7 @@ impl Instance {
         Some(ProcessIdentity { pid: pid.parse().ok()?, start_time_ticks: start_time_ticks.parse().ok()? })
     }
 
-    /// This instance's QEMU, by its record or else by its command line.
+    /// Finds this instance's QEMU by its recorded process id, or else by its command line.
     pub fn process(&self) -> Result<Option<ProcessIdentity>, AgentError> {
         if let Some(recorded) = self.recorded_process().filter(|recorded| recorded.is_running()) {
             return Ok(Some(recorded));
@@ -259,7 +259,7 @@ impl Instance {
         let mark = command::mark(self);
         let pids =
             hafen_sys::process_ids().map_err(|error| AgentError::generic(format!("/proc: {error}")))?;
-        // The guests of a lab on this host have the same command lines, in PID namespaces of their own.
+        // The VMs of a lab on this host have the same command lines, in PID namespaces of their own.
         let namespace = |process: &str| fs::read_link(format!("/proc/{process}/ns/pid")).ok();
         let is_foreign = |pid: &u32| {
             namespace("self").zip(namespace(&pid.to_string())).is_some_and(|(own, its)| own != its)
@@ -272,7 +272,7 @@ impl Instance {
         Ok(ours.into_iter().find(|identity| identity.is_running()))
     }
 
-    /// Looks at the guest over one of the sockets. A QEMU that has not made its sockets yet is waited for.
+    /// Reads the VM's run state over one of the QMP sockets. Waits for a QEMU that has not created its sockets yet.
     pub fn look(&self, socket: &Path, deadline: Deadline) -> Result<Sight, AgentError> {
         let mut last = None;
         let answer = deadline.poll(|| {
@@ -285,7 +285,7 @@ impl Instance {
                 .and_then(|mut qmp| qmp.run_state(deadline).map(|state| (state, qmp)));
             match seen {
                 Ok((state, qmp)) => Some(Ok(Sight::Seen(process, state, qmp))),
-                // Not there yet, or just ended: the next look knows.
+                // The socket does not exist yet, or QEMU has just exited. The next attempt shows which.
                 Err(error @ QmpError::Io(_)) => {
                     last = Some((process, error));
                     None
@@ -300,7 +300,7 @@ impl Instance {
         }
     }
 
-    /// Starts QEMU in a session of its own, so that it outlives whoever starts it.
+    /// Starts QEMU in a session of its own, so that it outlives the caller.
     pub fn launch(&self, launch: &Launch, arrival: Arrival) -> Result<Child, AgentError> {
         self.write_note(Note::Launch, launch)?;
         let parameters = &launch.parameters;
@@ -334,7 +334,7 @@ impl Instance {
         })
     }
 
-    /// QEMU's last words, in one line.
+    /// Returns the end of QEMU's log as one line.
     pub fn last_words(&self) -> String {
         let log = fs::read(self.folder.join("qemu.log")).unwrap_or_default();
         let tail = &log[log.len().saturating_sub(LOG_TAIL_BYTES)..];
@@ -344,7 +344,7 @@ impl Instance {
         if words.is_empty() { "it said nothing".into() } else { words }
     }
 
-    /// Ends QEMU by force, and forgets it once it has ended.
+    /// Kills QEMU, and removes its files once it has exited.
     pub fn kill(&self, process: ProcessIdentity) -> Result<(), AgentError> {
         signal(process, Signal::KILL);
         if !has_ended(process, Deadline::after(KILL_LIMIT)) {
@@ -360,12 +360,12 @@ fn signal(process: ProcessIdentity, signal: Signal) {
     if let Ok(handle) = PidFd::open(process.pid)
         && process.is_running()
     {
-        // It may end meanwhile; whether it has is looked at next.
+        // It may exit meanwhile. The caller checks that next.
         let _ = handle.signal(signal);
     }
 }
 
-/// Waits for the end of a process until the deadline. Whether it has ended.
+/// Waits for a process to exit until the deadline, and returns whether it has.
 pub fn has_ended(process: ProcessIdentity, deadline: Deadline) -> bool {
     match PidFd::open(process.pid) {
         Ok(handle) if process.is_running() => {

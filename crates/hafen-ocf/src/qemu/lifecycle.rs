@@ -1,4 +1,4 @@
-//! start, stop and monitor.
+//! The actions `start`, `stop` and `monitor` of `ocf:hafen:qemu`.
 
 use std::path::PathBuf;
 use std::process::Child;
@@ -19,33 +19,34 @@ use crate::outcome::{AgentError, OcfCode};
 use crate::qmp::{Qmp, QmpError};
 use crate::{accel, cluster, image_locks, shared_disks};
 
-/// The most that a monitor waits for QEMU unless told otherwise.
+/// Upper bound of a monitor's default timeout for QEMU.
 const QMP_LIMIT: Duration = Duration::from_secs(20);
-/// The most that a stop waits for an answer of QEMU before it uses force.
+/// Timeout for QEMU's replies in a stop, after which the stop uses force.
 const STOP_QMP_LIMIT: Duration = Duration::from_secs(5);
-/// How often the power button is pressed: a guest that is still booting does not see it.
+/// Interval at which the power button is pressed again, since a guest that is still booting misses it.
 const POWER_BUTTON_INTERVAL: Duration = Duration::from_secs(2);
-/// How long QEMU may take to quit.
+/// Timeout for QEMU to quit.
 const QUIT_LIMIT: Duration = Duration::from_secs(3);
 
-/// What a run state in QEMU's words means for the cluster.
+/// The meaning of a QMP run state for the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Meaning {
-    /// The guest runs here.
+    /// The VM runs here.
     Running,
-    /// QEMU is there, the guest is not (yet, or any more).
+    /// QEMU exists, but does not have the VM yet, or not any more. The text is the reason.
     NotHere(&'static str),
-    /// The guest has been sent away, or was about to be: see [`migration::settle`].
+    /// The VM has been migrated away, or nearly so: see [`migration::settle`].
     SentAway,
-    /// The guest is here and does not run.
+    /// The VM is here, but does not run. The text describes its state.
     Broken(&'static str),
 }
 
-/// The meaning of a run state. `incoming` tells whether the guest may not run here yet.
+/// Interprets a run state. `incoming` is true if this copy must not run: it is still arriving, or is a paused foreign copy.
 pub(crate) fn meaning(run_state: &str, incoming: bool) -> Meaning {
     match run_state {
         _ if incoming => Meaning::NotHere("this copy is still arriving, or was paused as a second copy"),
-        // The last is the short pause at the end of a live migration, the one before a guest that sleeps by its own will.
+        // `finish-migrate` is the short pause at the end of a live migration. `suspended` is a guest that has put itself to
+        // sleep.
         "running" | "save-vm" | "restore-vm" | "debug" | "colo" | "suspended" | "finish-migrate" => {
             Meaning::Running
         }
@@ -66,7 +67,7 @@ fn unreachable(process: ProcessIdentity, error: &QmpError) -> AgentError {
     AgentError::generic(format!("QEMU (process {}) runs but does not answer: {error}", process.pid))
 }
 
-/// Whether the guest runs here.
+/// Reports whether the VM runs here.
 pub(crate) fn monitor(parameters: &Parameters, operation: &Operation) -> Result<OcfCode, AgentError> {
     let limit = parameters.qmp_timeout.unwrap_or_else(|| operation.two_thirds().min(QMP_LIMIT));
     let deadline = Deadline::after(limit.max(Duration::from_millis(100)));
@@ -75,7 +76,8 @@ pub(crate) fn monitor(parameters: &Parameters, operation: &Operation) -> Result<
         Sight::Absent => Ok(OcfCode::NotRunning),
         Sight::Unreachable(process, error) => Err(unreachable(process, &error)),
         Sight::Seen(_, run_state, mut qmp) => match meaning(&run_state, instance.must_not_run(&run_state)) {
-            // A restart would lose the unwritten data, and find the storage as full. QEMU pauses the guest again until there is space.
+            // A restart would lose the unwritten data, and the storage would still be full. So resume the VM: QEMU pauses it
+            // again until there is space.
             Meaning::Broken(_) if run_state == "io-error" && lacks_only_space(&mut qmp, deadline) => {
                 note_pause(&instance, Pause::IoError);
                 let _ = qmp.execute("cont", Value::Null, deadline);
@@ -105,7 +107,7 @@ pub(crate) fn monitor(parameters: &Parameters, operation: &Operation) -> Result<
     }
 }
 
-/// The note is only for the status, so a full disk must not fail the monitor.
+/// Records the reason of a pause. The note serves only the status, so a full disk must not fail the monitor.
 fn note_pause(instance: &Instance, pause: Pause) {
     if let Err(error) = instance.write_note(Note::Pause, &pause) {
         eprintln!("WARNING: {error}");
@@ -118,7 +120,8 @@ fn lacks_only_space(qmp: &mut Qmp, deadline: Deadline) -> bool {
     has("nospace") && !has("failed")
 }
 
-/// A guest that was sent away by an agent that did not live to see it arrive, or is just being sent.
+/// Resolves a VM in `postmigrate`. Either its migration is just ending, or the agent that sent it died before it learned the
+/// result.
 fn settle_sent_away(
     parameters: &Parameters,
     instance: &Instance,
@@ -138,7 +141,7 @@ fn settle_sent_away(
     }
 }
 
-/// Starts the guest unless it runs, and returns when QEMU runs it.
+/// Starts the VM unless it is running, and returns when QEMU runs it.
 pub(crate) fn start(parameters: &Parameters, operation: &Operation) -> Result<OcfCode, AgentError> {
     parameters.check_files()?;
     let deadline = Deadline::after(operation.own_limit());
@@ -161,7 +164,7 @@ pub(crate) fn start(parameters: &Parameters, operation: &Operation) -> Result<Oc
     let disks: Vec<_> = parameters.disks.iter().map(disk).collect();
     shared_disks::refuse_disks_in_use(&disks, deadline)?;
     cluster::refuse_stale_disks(&parameters.name, &disks, &DiskLog::default(), false)?;
-    // From here on nobody may be told that a guest never ran here.
+    // The VM is about to run here, so the receiver must not report to an earlier sender that it never did.
     instance.remove_note(Note::Arrival)?;
     let accel = accel::choose(parameters)?;
     let launch = Launch { parameters: parameters.clone(), accel };
@@ -171,7 +174,7 @@ pub(crate) fn start(parameters: &Parameters, operation: &Operation) -> Result<Oc
     Ok(OcfCode::Success)
 }
 
-/// Start where there is a QEMU already: whether the guest runs here now. If not, there is no QEMU any more.
+/// Handles a start that finds an existing QEMU. Returns true if the VM runs in it, and false if that QEMU was killed.
 fn start_over(
     parameters: &Parameters,
     instance: &Instance,
@@ -198,7 +201,7 @@ fn start_over(
     }
 }
 
-/// Waits until QEMU runs the guest. When it does not, it is ended.
+/// Waits until QEMU runs the VM. Kills QEMU if that fails.
 fn await_running(instance: &Instance, mut child: Child, deadline: Deadline) -> Result<(), AgentError> {
     let mut last = String::from("it said nothing yet");
     let running = deadline.poll(|| {
@@ -225,14 +228,14 @@ fn await_running(instance: &Instance, mut child: Child, deadline: Deadline) -> R
         Some(Err(error)) => error,
         None => AgentError::generic(format!("QEMU did not run the guest in time: {last}")),
     };
-    // A start that failed leaves nothing behind. QEMU may have ended by itself, then there is nothing to kill.
+    // A failed start leaves nothing behind. The kill fails if QEMU has already exited.
     let _ = child.kill();
     let _ = child.wait();
     instance.clean()?;
     Err(failed)
 }
 
-/// Stops the guest: by the power button, then by force.
+/// Stops the VM: first with the power button, then by force.
 pub(crate) fn stop(parameters: &Parameters, operation: &Operation) -> Result<OcfCode, AgentError> {
     let deadline = Deadline::after(operation.own_limit());
     let instance = Instance::of(parameters);
@@ -252,7 +255,7 @@ pub(crate) fn stop(parameters: &Parameters, operation: &Operation) -> Result<Ocf
                 let limit = parameters.shutdown_timeout.unwrap_or_else(|| operation.two_thirds());
                 press_power_button(&mut qmp, process, deadline.at_most(operation.shutdown_wait(limit)));
             }
-            // The answer may be lost with the process; whether it ended is looked at next.
+            // QEMU may exit before it replies. The next call checks for that.
             let _ = qmp.execute("quit", Value::Null, deadline.at_most(QUIT_LIMIT));
             has_ended(process, deadline.at_most(QUIT_LIMIT));
             process
@@ -262,11 +265,11 @@ pub(crate) fn stop(parameters: &Parameters, operation: &Operation) -> Result<Ocf
     Ok(OcfCode::Success)
 }
 
-/// Presses the power button until the guest has ended QEMU, or the deadline passes.
+/// Presses the power button until the guest has shut down and QEMU has exited, or the deadline passes.
 fn press_power_button(qmp: &mut Qmp, process: ProcessIdentity, deadline: Deadline) {
     while !deadline.has_passed() {
         if qmp.execute("system_powerdown", Value::Null, deadline.at_most(STOP_QMP_LIMIT)).is_err() {
-            // Either QEMU has ended, or it will not be talked to: force follows.
+            // QEMU has exited or does not answer. The caller then uses force.
             return;
         }
         if has_ended(process, deadline.at_most(POWER_BUTTON_INTERVAL)) {

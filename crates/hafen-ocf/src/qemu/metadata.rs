@@ -3,7 +3,7 @@
 use super::parameters::DESCRIPTIONS;
 use crate::description::Agent;
 
-/// The actions with the times that are advised: name, timeout and interval in seconds.
+/// Each action's name, and its suggested timeout and interval in seconds.
 const ACTIONS: [(&str, u32, Option<u32>); 7] = [
     ("start", 60, None),
     ("stop", 120, None),
@@ -22,7 +22,7 @@ monitor: 0 when the guest runs (also while it sleeps, is paused by a user, or is
 
 Live migration needs the same paths on both hosts and a receiver (hafen ocf qemu-receiver MIGRATE_DIR/NODE.sock) on the target. The guest runs on the target only once it is paused here for good; if anything fails before, it goes on here.";
 
-/// The metadata as XML.
+/// Returns the metadata as XML.
 pub fn to_xml() -> String {
     let short = "Runs a virtual machine in QEMU";
     Agent {

@@ -1,9 +1,10 @@
-//! Live migration, as the sender and as the cluster see it; the other end is [`super::receiver`].
+//! Live migration for `ocf:hafen:qemu`: the sender and the OCF actions. The other end is [`super::receiver`].
 //!
-//! The order is what keeps a guest from running twice. QEMU on the target loads the guest and waits. Only when the
-//! sender's QEMU has given the guest up (`postmigrate`) does the sender say `commit`, and only then does the target run
-//! it. Until `commit` is said, whoever sees a failure may let the guest go on at its source, once the receiver has
-//! confirmed that the guest at the target is dead. After it, only the receiver knows, and is asked ([`settle`]).
+//! Both hosts have a copy of the VM during a migration, and only the order of the steps keeps them from both running it. The
+//! target's QEMU loads the VM and keeps it paused. The sender sends `commit` only when its own QEMU has given the VM up
+//! (`postmigrate`), and only then does the target resume it. After a failure before `commit`, the source may resume the VM once
+//! the receiver has confirmed that the target's copy is gone. After `commit`, only the receiver knows the result, so [`settle`]
+//! asks it.
 
 use std::io;
 use std::os::unix::net::UnixStream;
@@ -24,70 +25,64 @@ use crate::operation::Operation;
 use crate::outcome::{AgentError, OcfCode};
 use crate::qmp::{Qmp, QmpError, connect};
 
-/// How long the receiver may take to answer.
+/// Timeout of a request to the receiver.
 const RECEIVER_LIMIT: Duration = Duration::from_secs(15);
-/// How long QEMU may take to answer a command.
+/// Timeout of a QMP command.
 const QMP_LIMIT: Duration = Duration::from_secs(10);
-/// How long one wait for QEMU's events lasts before its state is asked for.
+/// Longest wait for a QEMU event before the migration's status is queried again.
 const EVENT_INTERVAL: Duration = Duration::from_millis(250);
-/// The speed of a transfer that is not limited, in MiB a second: more than any memory gives.
+/// The bandwidth for "no limit", in MiB/s. It is more than any memory delivers.
 const UNLIMITED_MIB: u64 = 1 << 20;
-/// The pause before a receiver that does not answer is asked again.
+/// Retry interval for a receiver that does not answer.
 const ASK_AGAIN_INTERVAL: Duration = Duration::from_millis(200);
-/// The share of the time that a migration may use before it is called off, so that there is time to clear up.
+/// The share of the remaining time that the transfer may use before it is cancelled. The rest is for cleaning up.
 const TRANSFER_SHARE: f64 = 0.8;
 
-/// What a sender asks a receiver, one JSON object a line.
+/// A sender's request to a receiver, as one line of JSON.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(tag = "request", rename_all = "lowercase")]
 pub(crate) enum Request {
-    /// Start a QEMU that waits for this guest. The guest is dropped when the connection ends before `Commit`.
+    /// Start a QEMU that waits for this VM. The receiver drops it if the connection ends before `Commit`.
     Receive {
-        /// Tells this migration from all others of the same virtual machine.
+        /// Distinguishes this migration from all others of the same VM.
         token: String,
-        /// How the guest runs at its source.
+        /// The settings with which the VM runs on the source.
         launch: Box<Launch>,
     },
-    /// The source has given the guest up: run it.
+    /// The source has given the VM up: resume it.
     Commit,
-    /// Drop the guest unless it was committed, and say which.
+    /// Drop the incoming copy unless it was committed, and report which applies.
     Abandon {
-        /// The virtual machine.
+        /// The VM's name.
         name: String,
-        /// The migration.
+        /// The token of the migration's `Receive`.
         token: String,
     },
 }
 
-/// What a receiver answers.
+/// A receiver's reply.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "result", rename_all = "lowercase")]
 pub(crate) enum Answer {
-    /// QEMU waits at this address.
+    /// The target's QEMU is listening for the migration.
     Ready {
-        /// In QEMU's form.
+        /// The address, as a QEMU migration URI.
         uri: String,
     },
-    /// The guest was committed: it runs here, or did.
+    /// The migration was committed: the VM runs on the target, or has run there.
     Running,
-    /// The guest never ran here, and never will.
-    Absent {
-        /// Why.
-        detail: String,
-    },
-    /// The request could not be served; nothing is known about the guest.
-    Error {
-        /// Why.
-        detail: String,
-    },
+    /// The target's copy is gone, and the source may resume the VM.
+    Absent { detail: String },
+    /// The request failed, and the state of the target's copy is unknown.
+    Error { detail: String },
 }
 
-/// Where a guest that was sent away turned out to be.
+/// The host that has the VM after an interrupted migration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Settlement {
-    /// It goes on here.
+    /// The VM continues on the source.
     RunsHere,
-    /// It was committed there; here is nothing left of it.
+    /// The migration was committed on the target, and the source's QEMU is gone.
     RunsThere,
 }
 
@@ -95,13 +90,13 @@ fn refused(what: &str) -> impl Fn(QmpError) -> AgentError {
     move |error| AgentError::generic(format!("{what}: {error}"))
 }
 
-/// A word that no other migration of this virtual machine has.
+/// Returns a token that no other migration of this VM has.
 fn new_token() -> String {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     format!("{:x}-{:x}", since.as_nanos(), std::process::id())
 }
 
-/// Sends the guest to another host, and returns when it runs there.
+/// Migrates the VM to another host, and returns when it runs there.
 pub(crate) fn migrate_to(parameters: &Parameters, operation: &Operation) -> Result<OcfCode, AgentError> {
     let deadline = Deadline::after(operation.own_limit());
     let Some(target) = &operation.migrate_target else {
@@ -148,7 +143,7 @@ pub(crate) fn migrate_to(parameters: &Parameters, operation: &Operation) -> Resu
             error.reason
         }
     };
-    // The receiver drops the guest when this connection ends; settle asks it to, and waits for its word.
+    // The receiver drops its copy when this connection ends. `settle` also requests that, and waits for the confirmation.
     drop(stream);
     match settle(parameters, &instance, process, &mut qmp, deadline)? {
         Settlement::RunsHere => Err(AgentError::generic(format!(
@@ -158,7 +153,7 @@ pub(crate) fn migrate_to(parameters: &Parameters, operation: &Operation) -> Resu
     }
 }
 
-/// Has the receiver start a QEMU that waits; the connection, and where QEMU waits.
+/// Asks the receiver to start a waiting QEMU. Returns the connection and that QEMU's migration URI.
 fn prepare(
     outgoing: &Outgoing,
     launch: Launch,
@@ -178,9 +173,9 @@ fn prepare(
     }
 }
 
-/// Transfers the guest; when this is done, QEMU has given it up here and has it there, paused.
+/// Transfers the VM. On success, the source's QEMU has given it up, and the target's has it paused.
 fn transfer(qmp: &mut Qmp, uri: &str, parameters: &Parameters, deadline: Deadline) -> Result<(), AgentError> {
-    // With the return path, "completed" means that the target has loaded the guest, not only that it was sent.
+    // With the return path, "completed" means that the target has loaded the VM, not only that it was sent.
     let capabilities: Vec<Value> = ["events", "return-path"]
         .into_iter()
         .map(|capability| json!({ "capability": capability, "state": true }))
@@ -223,7 +218,7 @@ fn transfer(qmp: &mut Qmp, uri: &str, parameters: &Parameters, deadline: Deadlin
     }
 }
 
-/// Cancels a transfer and waits until QEMU has let go of it. What QEMU then does with the guest is looked at next.
+/// Cancels a transfer, and waits until QEMU has ended it. The caller then checks the VM's state.
 fn call_off(qmp: &mut Qmp, deadline: Deadline) {
     let limit = deadline.at_most(QMP_LIMIT);
     let _ = qmp.execute("migrate_cancel", Value::Null, limit);
@@ -234,23 +229,23 @@ fn call_off(qmp: &mut Qmp, deadline: Deadline) {
     });
 }
 
-/// Ends the QEMU that the guest has left.
+/// Ends the source's QEMU after the VM has left it.
 fn leave(
     instance: &Instance,
     process: ProcessIdentity,
     qmp: &mut Qmp,
     deadline: Deadline,
 ) -> Result<(), AgentError> {
-    // QEMU may end before its answer is read; whether it has ended is looked at next.
+    // QEMU may exit before its reply is read. The next call checks for that.
     let _ = qmp.execute("quit", Value::Null, deadline.at_most(QMP_LIMIT));
     has_ended(process, deadline.at_most(QMP_LIMIT));
     instance.kill(process)
 }
 
-/// Finds out where a guest is whose migration from here was not seen to its end, and makes it true: it goes on here if
-/// the receiver confirms that it is dead there, and is ended here if the receiver says that it was committed.
+/// Resolves a migration from this host whose result is unknown. Resumes the VM here if the receiver confirms that the target's
+/// copy is gone, and ends QEMU here if the receiver reports a commit.
 ///
-/// An error means that nobody knows, and nothing was changed. The instance's lock must be held.
+/// If the result cannot be determined, this fails and changes nothing. The caller must hold the instance's lock.
 pub(crate) fn settle(
     parameters: &Parameters,
     instance: &Instance,
@@ -283,8 +278,8 @@ pub(crate) fn settle(
     }
 }
 
-/// Without the receiver's word: QEMU resumes a guest by itself when the transfer failed before it was complete. Such a
-/// guest was never committed, since commit is only said after completion.
+/// Resolves a migration without the receiver's confirmation. QEMU resumes a VM by itself if the transfer failed before it was
+/// complete. Such a migration was never committed, since `commit` is only sent after completion.
 fn settle_unanswered(
     qmp: &mut Qmp,
     deadline: Deadline,
@@ -297,12 +292,12 @@ fn settle_unanswered(
     }
 }
 
-/// Lets the guest go on here, unless QEMU has done so already.
+/// Resumes the VM on this host, unless QEMU has already done so.
 fn go_on(qmp: &mut Qmp, deadline: Deadline) -> Result<(), AgentError> {
     let limit = deadline.at_most(QMP_LIMIT);
     let resumed = limit.poll(|| match qmp.run_state(limit) {
         Ok(run_state) if run_state == "running" => Some(Ok(())),
-        // QEMU is still deciding.
+        // QEMU has not finished the migration yet.
         Ok(run_state) if run_state == "finish-migrate" => None,
         Ok(_) => match qmp.execute("cont", Value::Null, limit) {
             Ok(_) => None,
@@ -315,7 +310,7 @@ fn go_on(qmp: &mut Qmp, deadline: Deadline) -> Result<(), AgentError> {
     })
 }
 
-/// One request over a connection of its own. A receiver that is being started again is waited for until the deadline.
+/// Sends one request over a new connection. Retries until the deadline, since the receiver may be restarting.
 fn ask(receiver: &Path, request: &Request, deadline: Deadline) -> io::Result<Answer> {
     loop {
         let error = match connect(receiver, deadline) {
@@ -332,7 +327,7 @@ fn ask(receiver: &Path, request: &Request, deadline: Deadline) -> io::Result<Ans
     }
 }
 
-/// Confirms on the target that the guest has arrived and runs.
+/// Confirms on the target that the VM has arrived and runs.
 pub(crate) fn migrate_from(parameters: &Parameters, operation: &Operation) -> Result<OcfCode, AgentError> {
     let deadline = Deadline::after(operation.own_limit());
     let instance = Instance::of(parameters);
@@ -343,7 +338,7 @@ pub(crate) fn migrate_from(parameters: &Parameters, operation: &Operation) -> Re
             let arrived = instance.note::<Arriving>(Note::Arrival).map(|arrival| arrival.fate);
             match meaning(&run_state, arrived == Some(Fate::Waiting)) {
                 Meaning::Running => Ok(OcfCode::Success),
-                // The receiver was killed between the permission and the act.
+                // The receiver was killed after it recorded the commit, and before it resumed the VM.
                 Meaning::Broken(_) if run_state == "paused" && arrived == Some(Fate::Arrived) => {
                     go_on(&mut qmp, deadline)?;
                     Ok(OcfCode::Success)

@@ -16,7 +16,7 @@ use crate::{PARAMETER, consoles};
 use instance::{Instance, Launch, Note};
 use parameters::Parameters;
 
-/// Runs an action with the parameters of the environment; the exit status.
+/// Runs an action with the parameters from the environment, and returns the exit status.
 pub(crate) fn main(action: &str) -> i32 {
     match action {
         "meta-data" => {
@@ -41,8 +41,8 @@ pub(crate) fn main(action: &str) -> i32 {
     }
 }
 
-/// To end a virtual machine, and to look at it, no more is needed than what names it: other parameters that are wrong count as not given.
-/// A stop that failed for one would have one host after the other fenced.
+/// Runs a stop or monitor despite invalid parameters. It uses only those that identify the VM, and valid timeouts. A stop that
+/// failed for an invalid parameter would get one host after the other fenced.
 fn of_what_may_run(action: &str, operation: &Operation) -> Result<OcfCode, AgentError> {
     let is_needed = |name: &str, value: &str| match name {
         "name" | "state_dir" | "migrate_dir" => true,
@@ -55,7 +55,7 @@ fn of_what_may_run(action: &str, operation: &Operation) -> Result<OcfCode, Agent
     };
     match (Parameters::from_variables(needed), action) {
         (Ok(parameters), _) => act(action, &parameters, operation),
-        // Nothing was ever started by such a name.
+        // No VM was ever started under an invalid name or state folder.
         (Err(_), "stop") => Ok(OcfCode::Success),
         (Err(_), _) => Ok(OcfCode::NotRunning),
     }
@@ -70,7 +70,7 @@ fn act(action: &str, parameters: &Parameters, operation: &Operation) -> Result<O
         let launched = instance.note::<Launch>(Note::Launch);
         let offered = launched.map(|launched| command::consoles(&instance, &launched.parameters));
         if let Err(error) = consoles::offer(&resource, &offered.unwrap_or_default()) {
-            // The guest does as well without.
+            // The VM runs without consoles too.
             eprintln!("WARNING: its consoles cannot be offered: {error}");
         }
     }

@@ -1,4 +1,4 @@
-//! The parameters of `ocf:hafen:qemu`: read from the environment, checked, described.
+//! Describes, parses and validates the parameters of `ocf:hafen:qemu`.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -9,11 +9,11 @@ use crate::description::{Description, parameter};
 use crate::outcome::{AgentError, OcfCode};
 use crate::values::{configured, parse_boolean, parse_number, parse_time};
 
-/// The default folder of the state of running virtual machines.
+/// The default state folder of running VMs.
 pub const STATE_DIR: &str = "/run/hafen/qemu";
-/// The environment variable that overrides the folder of the state, for the receiver too.
+/// The environment variable that overrides the state folder, also for the receiver.
 pub const STATE_DIR_VARIABLE: &str = "HAFEN_QEMU_STATE_DIR";
-/// The longest path of a Unix socket, in bytes, less the longest file name that is put behind the folder.
+/// Limit of the length of an instance's folder: the longest path of a Unix socket, minus the longest socket name in it.
 const STATE_DIR_BYTES_LIMIT: usize = 107 - "/control.sock".len();
 
 /// All parameters, in the order of the metadata.
@@ -168,30 +168,26 @@ pub const DESCRIPTIONS: [Description; 22] = [
     ),
 ];
 
-/// How a virtual machine is run: what travels to the receiver of a live migration.
+/// The parameters of a VM. A live migration sends them to the receiver.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Parameters {
-    /// Its name.
     pub name: String,
-    /// Its memory in MiB.
     pub memory_mib: u64,
-    /// Its virtual processors.
     pub cpus: u32,
     /// A kernel to boot directly.
     pub kernel: Option<PathBuf>,
-    /// The kernel's initramfs.
     pub initrd: Option<PathBuf>,
     /// The kernel's command line.
     pub append: Option<String>,
-    /// Disks, in the guest's order.
+    /// The disks, in the order in which the guest sees them.
     pub disks: Vec<PathBuf>,
-    /// Their format.
+    /// `raw` or `qcow2`, for all disks.
     pub disk_format: String,
-    /// Their cache mode.
+    /// QEMU's cache mode for all disks, or `auto`.
     pub disk_cache: String,
-    /// Where the serial port goes.
+    /// The serial port's log file, or its socket if the path ends in `.sock`.
     pub serial: Option<PathBuf>,
-    /// Whether it has a screen.
+    /// Whether the VM has a graphics card and a VNC server.
     #[serde(default)]
     pub screen: bool,
     /// QEMU's machine type.
@@ -200,26 +196,26 @@ pub struct Parameters {
     pub cpu: String,
     /// `kvm`, `tcg` or `auto`.
     pub accel: String,
-    /// More arguments.
+    /// Additional arguments for QEMU.
     pub extra: Vec<String>,
-    /// QEMU's program.
+    /// The QEMU executable.
     pub binary: String,
-    /// How long to wait after the power button; none for the default.
+    /// Timeout for the guest's shutdown after the power button; `None` for the default.
     pub shutdown_timeout: Option<Duration>,
-    /// How long a monitor waits for QEMU; none for the default.
+    /// A monitor's timeout for QEMU; `None` for the default.
     pub qmp_timeout: Option<Duration>,
-    /// The folder of the receivers.
+    /// The shared folder with the receivers' sockets.
     pub migrate_dir: Option<PathBuf>,
-    /// The longest pause of a live migration.
+    /// Limit of the pause at the end of a live migration.
     pub migrate_downtime: Duration,
-    /// The most that a live migration sends, in MiB a second; 0 for no limit.
+    /// Bandwidth limit of a live migration in MiB/s; 0 for no limit.
     pub migrate_bandwidth_mib: u64,
-    /// The folder of the state.
+    /// The folder that has a state folder for each VM.
     pub state_dir: PathBuf,
 }
 
 impl Parameters {
-    /// Reads the parameters from variables, by their full names (`OCF_RESKEY_memory`, `OCF_RESOURCE_INSTANCE`).
+    /// Reads the parameters from environment variables. `variable` gets a full name, such as `OCF_RESKEY_memory`.
     pub fn from_variables(variable: impl Fn(&str) -> Option<String>) -> Result<Self, AgentError> {
         let text = |name: &str| -> Option<String> {
             let given = variable(&format!("OCF_RESKEY_{name}")).filter(|value| !value.trim().is_empty());
@@ -262,7 +258,8 @@ impl Parameters {
         Ok(parameters)
     }
 
-    /// What is wrong on every host, whatever its disks hold. Also applied to what a receiver is sent.
+    /// Validates everything that does not depend on the host's files. The receiver also calls this on the parameters that it
+    /// gets.
     pub fn check(&self) -> Result<(), AgentError> {
         let is_word = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte);
         let name_is_sound =
@@ -298,7 +295,7 @@ impl Parameters {
         Ok(())
     }
 
-    /// What is wrong on this host: files that are missing.
+    /// Checks that the kernel, the initramfs and the disks exist on this host.
     pub fn check_files(&self) -> Result<(), AgentError> {
         let files = [("kernel", &self.kernel), ("initrd", &self.initrd)];
         let files = files.into_iter().filter_map(|(name, path)| Some((name, path.as_ref()?)));
@@ -312,12 +309,12 @@ impl Parameters {
         Ok(())
     }
 
-    /// Where this virtual machine's sockets and records are kept.
+    /// Returns the folder of this VM's sockets and state files.
     pub fn instance_dir(&self) -> PathBuf {
         self.state_dir.join(&self.name)
     }
 
-    /// The address of a node's receiver.
+    /// Returns the socket of a host's receiver.
     pub fn receiver(&self, node: &str) -> Result<PathBuf, AgentError> {
         let Some(folder) = &self.migrate_dir else {
             let reason = "live migration needs the parameter migrate_dir";

@@ -1,8 +1,9 @@
-//! The end of a live migration that receives: one small server a host, for all of its virtual machines.
+//! The receiving end of live migrations for `ocf:hafen:qemu`: one small server on each host, for all its VMs. It listens on
+//! `MIGRATE_DIR/NODE.sock`, and answers each [`Request`] with an [`Answer`].
 //!
-//! It listens on `MIGRATE_DIR/NODE.sock` and speaks [`Request`] and [`Answer`]. It keeps nothing in memory that matters:
-//! what it promised stands in the instances' folders, so it may be killed and started again at any time. A guest whose
-//! sender hangs up before `commit` is dropped.
+//! A sender resumes or ends its own copy based on these replies, so a wrong one could run a VM twice. The receiver therefore
+//! resumes a VM only after `commit`, and drops it if the sender disconnects before. It records each decision in the instance's
+//! folder, so it may be killed and restarted at any time.
 
 use std::fs::{self, File};
 use std::io;
@@ -27,23 +28,23 @@ use crate::json_lines;
 use crate::outcome::{AgentError, OcfCode};
 use crate::qmp::{Qmp, QmpError};
 
-/// The most connections that are served at once; more are turned away.
+/// Limit of concurrent connections. Further ones are closed.
 const CONNECTIONS_LIMIT: usize = 64;
-/// How long a request may take to arrive once its connection is made.
+/// Timeout for the first request of a connection, and for sending a reply.
 const REQUEST_LIMIT: Duration = Duration::from_secs(10);
-/// How long a request may take to be served.
+/// Timeout for serving a request.
 const SERVICE_LIMIT: Duration = Duration::from_secs(10);
-/// The longest transfer: a sender that says nothing for longer is taken for dead.
+/// Timeout of a transfer. A sender that is silent for longer counts as dead.
 const TRANSFER_LIMIT: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// A receiver's place: its socket, and the folder of its host's virtual machines.
+/// A receiver's socket, and the state folder of its host's VMs.
 #[derive(Clone, Debug)]
 struct Receiver {
     socket: PathBuf,
     state_dir: PathBuf,
 }
 
-/// Serves until the process ends; returns only when it cannot begin.
+/// Serves until the process ends. Returns only if the server cannot start.
 pub(crate) fn main(socket: &Path) -> i32 {
     let state_dir = std::env::var_os(STATE_DIR_VARIABLE).filter(|value| !value.is_empty());
     let state_dir = state_dir.map_or_else(|| PathBuf::from(STATE_DIR), PathBuf::from);
@@ -53,9 +54,9 @@ pub(crate) fn main(socket: &Path) -> i32 {
     }
 }
 
-/// Serves on `socket` for the virtual machines of the host whose states are in `state_dir`.
+/// Serves on `socket` for the VMs whose state is in `state_dir`.
 ///
-/// Fails when the socket cannot be made, or another receiver serves it.
+/// Fails if the socket cannot be created, or another receiver serves it.
 pub fn run(socket: &Path, state_dir: &Path) -> Result<std::convert::Infallible, AgentError> {
     if !socket.is_absolute() {
         let reason = format!("'{}': the receiver needs the absolute path of its socket", socket.display());
@@ -70,7 +71,7 @@ pub fn run(socket: &Path, state_dir: &Path) -> Result<std::convert::Infallible, 
         let (stream, _) = match listener.accept() {
             Ok(accepted) => accepted,
             Err(error) => {
-                // Out of file descriptors, most likely; it passes.
+                // Most likely out of file descriptors, which is temporary.
                 eprintln!("WARNING: receiver: accept: {error}");
                 thread::sleep(Duration::from_millis(100));
                 continue;
@@ -88,7 +89,7 @@ pub fn run(socket: &Path, state_dir: &Path) -> Result<std::convert::Infallible, 
     }
 }
 
-/// Makes the socket, for root alone. The lock beside it tells a dead receiver's socket from a live one's.
+/// Creates the socket, for root only. A lock file next to it distinguishes a live receiver's socket from a stale one.
 fn listen(socket: &Path) -> io::Result<(UnixListener, File)> {
     let lock_path = socket.with_extension("lock");
     let lock = hafen_sys::lock_file(&lock_path)?;
@@ -104,7 +105,7 @@ fn listen(socket: &Path) -> io::Result<(UnixListener, File)> {
 }
 
 impl Receiver {
-    /// Guests that a killed receiver was waiting for: their senders have seen the connection end.
+    /// Drops the VMs that a killed receiver was waiting for. Their senders have seen the connection end.
     fn drop_leftovers(&self) {
         let Ok(entries) = fs::read_dir(&self.state_dir) else { return };
         for entry in entries.flatten() {
@@ -119,7 +120,7 @@ impl Receiver {
         }
     }
 
-    /// One connection: either one question, or a whole migration.
+    /// Serves one connection, which carries either a single request or a whole migration.
     fn serve(&self, mut stream: UnixStream) {
         match json_lines::receive(&mut stream, Deadline::after(REQUEST_LIMIT)) {
             Ok(Some(Request::Receive { token, launch })) => {
@@ -162,12 +163,12 @@ impl Receiver {
         let _ = fs::remove_file(self.incoming_socket(token));
     }
 
-    /// Where QEMU waits for the guest of this migration.
+    /// Returns the socket on which QEMU listens for this migration.
     fn incoming_socket(&self, token: &str) -> PathBuf {
         self.socket.with_file_name(format!("{token}.in"))
     }
 
-    /// Starts a QEMU that waits for the guest; its address in QEMU's form.
+    /// Starts a QEMU that waits for the VM, and returns its migration URI.
     fn prepare(&self, instance: &Instance, token: &str, launch: &Launch) -> Result<String, AgentError> {
         launch.parameters.check()?;
         launch.parameters.check_files()?;
@@ -180,7 +181,7 @@ impl Receiver {
             Sight::Absent => instance.clean()?,
             Sight::Seen(process, run_state, _) => {
                 match meaning(&run_state, instance.must_not_run(&run_state)) {
-                    // What is left of an earlier migration. The sender has the guest now, so it is not here.
+                    // A leftover of an earlier migration. The sender has the VM, so this copy is not needed.
                     Meaning::NotHere(_) | Meaning::SentAway => instance.kill(process)?,
                     Meaning::Running | Meaning::Broken(_) => {
                         return Err(AgentError::generic(format!(
@@ -196,7 +197,7 @@ impl Receiver {
         }
         instance.write_note(Note::Arrival, &Arriving { token: token.into(), fate: Fate::Waiting })?;
         let mut child = instance.launch(launch, Arrival::Migration)?;
-        // QEMU outlives this thread and, if need be, this process; while both last, somebody must take its exit status.
+        // QEMU outlives this thread, and possibly this process. Reap it if it exits first.
         thread::spawn(move || child.wait());
         let waiting = self.await_waiting(instance, token, deadline);
         if waiting.is_err() {
@@ -232,7 +233,7 @@ impl Receiver {
         Ok(uri)
     }
 
-    /// Runs the guest: its source has given it up. `Absent` when it could not be run, and is dead for certain.
+    /// Resumes the VM after the source has given it up. If that fails, kills QEMU and returns `Absent`.
     fn commit(&self, instance: &Instance, token: &str) -> Result<Answer, AgentError> {
         let deadline = Deadline::after(SERVICE_LIMIT);
         let _lock = instance.lock(deadline)?;
@@ -246,12 +247,12 @@ impl Receiver {
         });
         let Err(error) = ran else { return Ok(Answer::Running) };
         drop_process(instance)?;
-        // It was allowed to run, but QEMU refused or is dead without having run it.
+        // The commit was recorded or about to be, but loading or resuming failed, and QEMU is gone.
         instance.write_note(Note::Arrival, &Arriving { token: token.into(), fate: Fate::Abandoned })?;
         Ok(Answer::Absent { detail: error.reason })
     }
 
-    /// Drops the guest unless it was committed. Says what is known about the migration; `Error` when that is nothing.
+    /// Drops the incoming copy unless it was committed, and returns the migration's result. Fails if the token is unknown.
     fn abandon(&self, instance: &Instance, token: &str) -> Result<Answer, AgentError> {
         let _lock = instance.lock(Deadline::after(SERVICE_LIMIT))?;
         self.abandon_locked(instance, token)
@@ -274,17 +275,17 @@ impl Receiver {
     }
 }
 
-/// Whether this is the name of a file in a folder, and of nothing else.
+/// Whether `text` is a plain file name, which cannot lead out of its folder.
 fn is_file_name(text: &str) -> bool {
     !text.is_empty() && !text.starts_with('.') && !text.contains('/') && text.len() <= 64
 }
 
 fn reply(stream: &mut UnixStream, answer: &Answer) {
-    // A sender that has hung up asks again, or has been told by the end of its connection.
+    // A sender that has disconnected either asks again, or has seen the connection end.
     let _ = json_lines::send(stream, answer, Deadline::after(REQUEST_LIMIT));
 }
 
-/// Ends the QEMU that waits, and notes that its guest was dropped.
+/// Kills the waiting QEMU, and marks an arrival in progress as abandoned.
 fn drop_process(instance: &Instance) -> Result<(), AgentError> {
     match instance.process()? {
         Some(process) => instance.kill(process),
@@ -292,7 +293,7 @@ fn drop_process(instance: &Instance) -> Result<(), AgentError> {
     }
 }
 
-/// Waits until QEMU has loaded the guest, which it then keeps paused.
+/// Waits until QEMU has loaded the VM, which it then keeps paused.
 fn await_loaded(instance: &Instance, deadline: Deadline) -> Result<Qmp, AgentError> {
     let failed = |error: QmpError| AgentError::generic(format!("QEMU on the target: {error}"));
     let mut qmp = Qmp::connect(&instance.control_socket(), deadline).map_err(failed)?;
@@ -320,7 +321,7 @@ fn run_guest(qmp: &mut Qmp, deadline: Deadline) -> Result<(), AgentError> {
     }
 }
 
-/// A receiver that was killed between the permission and the act leaves the guest paused.
+/// Resumes a committed VM that is still paused. A receiver may have been killed between recording the commit and resuming the VM.
 fn resume_committed(instance: &Instance) {
     let deadline = Deadline::after(SERVICE_LIMIT);
     if let Ok(Sight::Seen(_, run_state, mut qmp)) = instance.look(&instance.control_socket(), deadline)

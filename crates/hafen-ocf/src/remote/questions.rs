@@ -1,4 +1,4 @@
-//! What a node may ask of the cluster through the host that calls it.
+//! Authorizes and forwards the requests that a remote node sends to the cluster through its connected host.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,14 +11,14 @@ use hafen_protocol::client::{Edit, Failure, NodeRight, Reply, Request, without_d
 use hafen_scheduler::bundles;
 use hafen_vm::secrets::masked_cib;
 
-/// How long the host's daemon may take to answer the node.
+/// Timeout of a forwarded request to the host's daemon.
 const DAEMON_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Why a request is not passed on.
+/// The reason why a request is not forwarded.
 #[derive(Debug, PartialEq, Eq)]
 enum Refusal {
     Denied,
-    /// It was made for another version of the configuration. Tools then make it anew.
+    /// The request was made for another version of the configuration. Tools then build it again.
     Changed,
 }
 
@@ -50,8 +50,10 @@ pub(super) fn reply(node: &str, request: Request) -> Reply {
     }
 }
 
-/// A node may read the cluster's state, and set its own transient attributes. A bundle's node may also set the attributes that are named
-/// after its primitive, of any node and of the cluster: agents of databases agree on their roles that way.
+/// Returns the request to forward, if the node may send it.
+///
+/// A node may read the cluster's state, and set its own transient attributes. A bundle's node may also set the attributes that
+/// are named after its primitive, on any node and on the cluster: database agents agree on their roles that way.
 fn permitted(
     node: &str,
     mut request: Request,
@@ -104,13 +106,13 @@ fn is_reserved(name: &str) -> bool {
     name.starts_with('#') && !name.starts_with("#health") || name.starts_with("hafen-")
 }
 
-/// Whether an attribute could steer the terminal that shows it, or forge a line there.
+/// Whether an attribute has control characters, which could manipulate a terminal that shows it or forge a line there.
 fn has_controls(name: &str, value: Option<&str>) -> bool {
     name.contains(char::is_control)
         || value.is_some_and(|value| value.contains(|one: char| one.is_control() && !"\t\n".contains(one)))
 }
 
-/// A name between separators, so that it is found only as whole words.
+/// Normalizes a name's separators and adds one at each end, so that a substring search matches only whole parts.
 fn words(text: &str) -> String {
     format!("-{}-", text.replace(['_', ':'], "-"))
 }
@@ -118,7 +120,8 @@ fn words(text: &str) -> String {
 /// The attributes that are named after a primitive: `master-db`, `db-bootstrap`, `db_REPL_INFO`.
 struct Names {
     own: String,
-    /// The ids of other primitives in clones and bundles that contain its own, such as `drbd-db`. Attributes decide their promotion.
+    /// The ids of other primitives in clones and bundles that contain this one's id, such as `drbd-db`. Attributes decide their
+    /// promotion, so theirs are excluded.
     others: Vec<String>,
 }
 
@@ -145,7 +148,8 @@ impl Names {
     }
 }
 
-/// The configuration without its version, without the attributes that a primitive may set, and without the sets that hold no others.
+/// Returns the configuration as XML without its version, the attributes that a primitive may set, and the sets that contain only
+/// those.
 fn without_attributes_of(names: &Names, mut cib: Cib) -> String {
     let is_own = |pair: &Element<'_>| {
         let is_plain = |name| names.contains(name) && !has_controls(name, pair.attribute("value"));

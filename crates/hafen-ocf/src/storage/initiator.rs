@@ -8,14 +8,15 @@ use hafen_setup::site::glance;
 use super::Tools;
 use crate::outcome::{AgentError, OcfCode};
 
-/// Has a file for each target that the agent was started for.
+/// Folder with a marker file for each target for which the agent is started.
 const MARKS_DIR: &str = "/run/hafen/initiators";
 
 fn mark(iqn: &str) -> PathBuf {
     Path::new(MARKS_DIR).join(iqn)
 }
 
-/// It does not wait, so a dead path holds up nothing. That sessions exist already counts as a failure to iscsiadm.
+/// Logs in without waiting, so that a dead path causes no delay. Errors are ignored, because iscsiadm also fails if the sessions
+/// already exist.
 fn log_in(tools: &Tools, iqn: &str) {
     let _ = tools.run(&format!("iscsiadm -m node -T {iqn} --login --no_wait"));
 }
@@ -36,12 +37,12 @@ pub(super) fn start(tools: &Tools, iqn: &str) -> Result<(), AgentError> {
     marked.map_err(|error| AgentError::generic(format!("cannot write to {MARKS_DIR}: {error}")))
 }
 
-/// The sessions stay: a host in standby keeps its paths.
+/// Removes only the marker file. The sessions stay, so that a host in standby keeps its paths.
 pub(super) fn stop(iqn: &str) {
     let _ = fs::remove_file(mark(iqn));
 }
 
-/// A lost path is no failure. One that was down at the start is tried again.
+/// Logs in again, to retry a path that was down at the start. A lost path is not a failure.
 pub(super) fn monitor(tools: &Tools, iqn: &str) -> OcfCode {
     if !mark(iqn).exists() {
         return OcfCode::NotRunning;

@@ -1,4 +1,9 @@
-//! The agents below the disks of VMs. Those of the lock managers and of a shared volume group are here.
+//! The agents for the storage under the VMs' disks. This file has those for the lock managers (`dlm`, `lvmlockd`, `o2cb`) and for
+//! a shared volume group (`pool`).
+//!
+//! Hosts coordinate their access to shared storage through DLM lockspaces. So a stop of `dlm`, `lvmlockd` or `pool` fails while
+//! its lockspaces are in use, and a `dlm` monitor fails if dlm_controld has died and left some behind. Otherwise the cluster
+//! would count a host as clean while it still holds locks.
 
 mod initiator;
 pub(crate) mod proof;
@@ -22,7 +27,7 @@ use crate::outcome::{AgentError, OcfCode};
 use crate::program;
 
 const LOCKSPACES: &str = "/sys/kernel/dlm";
-/// Says which cluster stack OCFS2 uses.
+/// The file that selects OCFS2's cluster stack.
 const OCFS2_STACK: &str = "/sys/fs/ocfs2/cluster_stack";
 /// The agents of this module.
 pub(crate) const NAMES: [&str; 7] = ["dlm", "initiator", "lvmlockd", "o2cb", "pool", "replicas", "target"];
@@ -100,7 +105,7 @@ pub(crate) fn metadata(name: &str) -> String {
     Agent { name, short, long, unique, fixed: None, parameters, actions: ACTIONS }.to_xml()
 }
 
-/// The volume group of a pool.
+/// Returns the parameter `volume_group` of a pool.
 pub(crate) fn group(variable: impl Fn(&str) -> Option<String>) -> Result<String, AgentError> {
     let group = variable("OCF_RESKEY_volume_group").filter(|group| is_name(group));
     group.ok_or_else(|| {
@@ -108,7 +113,7 @@ pub(crate) fn group(variable: impl Fn(&str) -> Option<String>) -> Result<String,
     })
 }
 
-/// Runs an action with the parameters of the environment; the exit status.
+/// Runs an action with the parameters from the environment, and returns the exit status.
 pub(crate) fn main(name: &str, action: &str) -> i32 {
     match action {
         "meta-data" => print!("{}", metadata(name)),
@@ -170,7 +175,7 @@ fn act(name: &str, action: &str) -> Result<OcfCode, AgentError> {
     Ok(OcfCode::Success)
 }
 
-/// The oldest process of a name: dlm_controld has a helper.
+/// Returns the lowest process id with this name. There can be several, since dlm_controld has a helper.
 fn process(name: &str) -> Option<u32> {
     surroundings::processes_named(&Paths::default(), name).into_iter().min()
 }
@@ -193,7 +198,7 @@ fn mark(group: &str) -> PathBuf {
     Path::new(POOLS_DIR).join(group)
 }
 
-/// Keeps the mark in step, by which the agents for guests know the pool.
+/// Whether this host has joined the group's lockspace. Also updates the marker file by which the VM agents recognize the pool.
 fn is_started(group: &str) -> Result<bool, AgentError> {
     let is_joined = lockspaces().contains(&format!("lvm_{group}"));
     if !is_joined {
@@ -208,7 +213,7 @@ fn is_started(group: &str) -> Result<bool, AgentError> {
 struct Tools(Deadline);
 
 impl Tools {
-    /// None of the words of `line` has a space.
+    /// Runs a command line, which is split at spaces. No argument may contain one.
     fn run(&self, line: &str) -> Result<String, AgentError> {
         let mut words = line.split(' ');
         let mut command = Command::new(words.next().unwrap_or_default());
@@ -311,7 +316,7 @@ impl Tools {
         if process("lvmlockd").is_none() {
             return Ok(());
         }
-        // It keeps those in which a volume is active.
+        // This leaves the lockspaces in which a volume is active.
         let _ = self.run("lvmlockctl --stop-lockspaces --wait 1");
         self.until("volumes of shared volume groups are still active", || {
             lockspaces().iter().all(|name| !name.starts_with("lvm_"))

@@ -1,7 +1,8 @@
-//! `fence_hafen_dlm`: the DLM hands out the locks of a lost host only after this program has said that the host is fenced.
+//! `fence_hafen_dlm`: the DLM releases the locks of a lost host only after this program has confirmed that the host is fenced.
 //!
-//! dlm_controld calls it again and again, with `node=ID` and `fail_time=SECONDS` on standard input. A wrong proof would let two
-//! hosts write under one lock. So the decision compares only ages that this host's DLM and daemon have measured, and no wall clocks.
+//! dlm_controld calls it repeatedly, with `node=ID` and `fail_time=SECONDS` on standard input. A false confirmation would let two
+//! hosts write under one lock. So the decision compares only ages that this host's DLM and daemon have measured, and no wall
+//! clocks.
 
 use std::io::Read;
 use std::process::Command;
@@ -14,16 +15,15 @@ use hafen_setup::disk;
 use crate::deadline::Deadline;
 use crate::program;
 
-/// Its name.
 pub(crate) const NAME: &str = "fence_hafen_dlm";
-/// Where the package has it.
+/// The path at which the package installs this program.
 const PATH: &str = "/usr/lib/hafen/fence_hafen_dlm";
 const CONF: &str = "/etc/dlm/dlm.conf";
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// If Hafen sees no reason to fence the host for so long, the DLM asks for it, in seconds.
+/// Seconds after a host's failure in the DLM until this program requests its fencing, if Hafen has seen no reason for one.
 const PATIENCE_S: u64 = 30;
 
-/// Names this program in dlm.conf. dlm_controld refuses it on its command line.
+/// Sets this program as the fence agent in dlm.conf, because dlm_controld does not accept it on its command line.
 pub(super) fn configure() -> Result<(), String> {
     let text =
         disk::read_text_optional(CONF.as_ref()).map_err(|error| error.to_string())?.unwrap_or_default();
@@ -57,7 +57,7 @@ struct Ages {
 }
 
 impl Ages {
-    /// Reads `dlm_tool status`, whose times are on the monotonic clock.
+    /// Parses the output of `dlm_tool status`, whose times are on the monotonic clock.
     fn of(status: &str, node: u64) -> Ages {
         let field = |start: &str, name: &str| {
             let line = status.lines().find(|line| line.starts_with(start))?;
@@ -67,7 +67,8 @@ impl Ages {
         Ages { joined_s: age("add"), failed_s: age("fail") }
     }
 
-    /// Whether a fencing of this age has ended the run that held the locks. An operator's may be over before the DLM notices.
+    /// Whether a fencing `fenced_s` seconds ago ended the run of the host that held the locks: it came after the failure, or
+    /// after the host joined. The latter covers an operator's fencing, which may complete before the DLM notices the failure.
     fn are_ended_by(&self, fenced_s: u64) -> bool {
         fenced_s <= self.failed_s.unwrap_or(0)
             || self.joined_s.is_some_and(|joined_s| fenced_s + 1 < joined_s)
@@ -87,12 +88,12 @@ fn proven() -> Result<(), Box<dyn std::error::Error>> {
     let host = status.hosts.iter().find(|host| u64::from(host.id) == node).ok_or("there is no such host")?;
     let dlm =
         program::run(Command::new("dlm_tool").arg("status"), Deadline::after(TIMEOUT)).unwrap_or_default();
-    // In this order, a delay between the two only makes the fencing older.
+    // Read the DLM's ages before the fencing's. A delay between the two then only makes the fencing seem older, which is safe.
     let ages = Ages::of(&dlm, node);
     if client.time_since_fencing(&host.name)?.is_some_and(|age| ages.are_ended_by(age.as_secs())) {
         return Ok(());
     }
-    // The host has left Hafen in good order, or is still in it, and has left its locks behind.
+    // The host may have left its locks behind although it left Hafen cleanly, or is still a member. Then request its fencing.
     let now_s = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
     let is_recent = |ended_ms: u64| now_s.abs_diff(ended_ms / 1000) < PATIENCE_S;
     let is_tried =

@@ -1,4 +1,8 @@
 //! `ocf:hafen:replicas`, which keeps the volumes of a `drbd` pool up, and the handlers that DRBD calls.
+//!
+//! When two hosts lose their replication link, each could go on writing to its own copy. So DRBD suspends I/O and calls
+//! `fence-peer`, which reports the peer as outdated only if the cluster lets this host continue. Otherwise the copies would
+//! diverge, and one side's writes would be lost.
 
 use hafen_setup::site::drbd::{self, pool::Pool};
 use hafen_setup::site::volumes::is_name;
@@ -81,7 +85,7 @@ pub(super) fn act(action: &str, variable: impl Fn(&str) -> Option<String>) -> Re
     Ok(OcfCode::Success)
 }
 
-/// `fence-peer` or `split-brain`, for the resource in `DRBD_RESOURCE`; the exit status.
+/// Runs the handler `fence-peer` or `split-brain` for the resource in `DRBD_RESOURCE`, and returns the exit status.
 pub(crate) fn handler(action: &str) -> i32 {
     let name = std::env::var("DRBD_RESOURCE").unwrap_or_default();
     let status = Host::this(Paths::default()).and_then(|host| match action {

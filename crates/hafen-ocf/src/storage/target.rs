@@ -1,4 +1,8 @@
-//! `ocf:hafen:target`: an iSCSI target of the kernel (LIO) with all its LUNs, made through configfs.
+//! `ocf:hafen:target`: an iSCSI target of the kernel (LIO) with all its LUNs, configured through configfs.
+//!
+//! A target is set up in many steps, and an interrupted start leaves a part of it, which may hold the devices open. So a monitor
+//! reports a partial target as failed instead of stopped, and a start removes it first. A LUN's serial number depends only on the
+//! IQN and the LUN's number, or the initiators would see another disk after a failover.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -75,7 +79,7 @@ fn group(iqn: &str) -> PathBuf {
     Path::new(ROOT).join("iscsi").join(iqn).join("tpgt_1")
 }
 
-/// How the names of a target's backstores begin.
+/// Returns the folder of the backstores, and the name prefix of this target's.
 fn stores(iqn: &str) -> (PathBuf, String) {
     (Path::new(ROOT).join("core/iblock_0"), format!("hafen-{}-", &sha256_hex(iqn.as_bytes())[..8]))
 }
@@ -104,7 +108,7 @@ fn make(path: &Path) -> Result<(), AgentError> {
     done(path, fs::create_dir_all(path))
 }
 
-/// Half a target is a failed one.
+/// Reports the target's state. A partly configured or disabled target counts as failed.
 pub(super) fn monitor(iqn: &str) -> Result<OcfCode, AgentError> {
     match fs::read_to_string(group(iqn).join("enable")).is_ok_and(|value| value.trim() == "1") {
         true => Ok(OcfCode::Success),
@@ -116,7 +120,7 @@ pub(super) fn monitor(iqn: &str) -> Result<OcfCode, AgentError> {
 pub(super) fn stop(iqn: &str) -> Result<(), AgentError> {
     let (group, remove) = (group(iqn), |path: &PathBuf| done(path, fs::remove_dir(path)));
     if group.exists() {
-        // It refuses where it is off already.
+        // The kernel refuses this if the target is already disabled.
         let _ = set(&group, "enable", "0");
         children(&group.join("np")).iter().try_for_each(remove)?;
         for lun in children(&group.join("lun")) {
@@ -180,7 +184,7 @@ impl Target {
             make(&store)?;
             set(&store, "control", &format!("udev_path={device}"))?;
             set(&store, "enable", "1")?;
-            // The same on both hosts, or the initiators would see another disk after a failover.
+            // The serial number must be the same on both hosts, or the initiators would see another disk after a failover.
             set(
                 &store,
                 "wwn/vpd_unit_serial",

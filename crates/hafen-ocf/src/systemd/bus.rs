@@ -1,4 +1,4 @@
-//! systemd on the bus.
+//! Starts, stops and monitors units through systemd's D-Bus API.
 
 use std::convert::Infallible;
 use std::path::PathBuf;
@@ -12,13 +12,13 @@ use super::unit::{full_name, metadata, resource_name};
 use super::{Answer, drop_in};
 use crate::{AgentError, OcfCode};
 
-/// How often a unit that is on its way is looked at again.
+/// Polling interval for a unit in a transitional state, such as `activating`.
 const LOOK_AGAIN: Duration = Duration::from_millis(250);
-/// How often a stop that has not ended looks whether the host is being drained.
+/// Interval at which a pending stop checks whether hafen.service is stopping.
 const UNBLOCK_INTERVAL: Duration = Duration::from_secs(1);
 
 const NO_SUCH_UNIT: &str = "org.freedesktop.systemd1.NoSuchUnit";
-/// Errors that say that no unit of that name can be started here.
+/// The D-Bus errors that mean that this host cannot start a unit of that name.
 const UNKNOWN: [&str; 4] = [
     NO_SUCH_UNIT,
     "org.freedesktop.systemd1.LoadFailed",
@@ -27,7 +27,7 @@ const UNKNOWN: [&str; 4] = [
 ];
 const ACCESS_DENIED: &str = "org.freedesktop.DBus.Error.AccessDenied";
 
-/// A unit in systemd's list.
+/// An entry of the reply to `ListUnits`. The first field is the unit's name.
 type Listed = (String, String, String, String, String, String, OwnedObjectPath, u32, String, OwnedObjectPath);
 
 #[zbus::proxy(
@@ -64,14 +64,14 @@ trait Service {
     fn restart(&self) -> zbus::Result<String>;
 }
 
-/// What is to become of a unit.
+/// The target state of a unit.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Aim {
     Running,
     Stopped,
 }
 
-/// systemd, on the system's bus.
+/// A connection to systemd on the system bus.
 #[derive(Debug)]
 pub(super) struct Systemd {
     manager: ManagerProxy<'static>,
@@ -79,11 +79,7 @@ pub(super) struct Systemd {
 }
 
 impl Systemd {
-    /// Finds systemd on the system's bus (`DBUS_SYSTEM_BUS_ADDRESS`). `folder` is that of units of this boot.
-    ///
-    /// # Errors
-    ///
-    /// No bus, or no systemd on it.
+    /// Connects to the system bus (`DBUS_SYSTEM_BUS_ADDRESS`). `folder` is systemd's runtime unit folder, for the drop-ins.
     pub(super) async fn connect(folder: PathBuf) -> zbus::Result<Self> {
         let connection = zbus::Connection::system().await?;
         let manager =
@@ -91,7 +87,7 @@ impl Systemd {
         Ok(Self { manager, folder })
     }
 
-    /// Does an action on a unit. `name` is what the resource calls it.
+    /// Runs an action on a unit. `name` is the resource's type, which may lack the suffix.
     pub(super) async fn act(&self, action: &str, name: &str) -> Answer {
         let unit = &full_name(name);
         let done = match action {
@@ -107,7 +103,7 @@ impl Systemd {
         done.unwrap_or_else(|error| Err(failed(action, unit, &error)))
     }
 
-    /// Has systemd start or stop the unit, and waits until its job has ended.
+    /// Starts or stops the unit, and waits until systemd's job has ended.
     async fn lead(&self, unit: &str, aim: Aim) -> zbus::Result<Answer> {
         if aim == Aim::Running {
             self.take(unit).await?;
@@ -117,7 +113,7 @@ impl Systemd {
             }
         }
         self.manager.subscribe().await?;
-        // Before the job begins, so that its end is not missed.
+        // Listen before the job begins, so that its end is not missed.
         let mut ended = self.manager.receive_job_removed().await?;
         let begun = match aim {
             Aim::Running => self.manager.start_unit(unit, "replace").await,
@@ -128,7 +124,7 @@ impl Systemd {
                 result = job_end(&mut ended, &job) => result?,
                 never = self.unblock_during_drain(unit), if aim == Aim::Stopped => match never {},
             },
-            // What is not loaded does not run. Any other refusal leaves open whether it does.
+            // A unit that is not loaded does not run. After any other error its state is unknown.
             Err(error) if aim == Aim::Stopped && is_any(&error, &[NO_SUCH_UNIT]) => "done".to_owned(),
             Err(error) => {
                 self.release(unit).await?;
@@ -143,7 +139,7 @@ impl Systemd {
             let text = format!("systemd's job for {unit} ended as '{result}': see `systemctl status {unit}`");
             return Ok(Err(AgentError::generic(text)));
         }
-        // A service that ends at once has started, for systemd.
+        // systemd counts a service that exits at once as started, so check its state.
         match self.state(unit).await? {
             Err(AgentError { code: OcfCode::NotRunning, .. }) => {
                 let text = format!("{unit} started and ended at once: see `systemctl status {unit}`");
@@ -153,8 +149,9 @@ impl Systemd {
         }
     }
 
-    /// While hafen.service stops, systemd holds back the stop of every unit that is ordered before it. The daemon waits for just
-    /// that stop, and its timeout would have the host fenced. A second job merges with the first and lifts its ordering.
+    /// Keeps a stop from blocking while hafen.service stops. systemd then holds back the stop of every unit that is ordered
+    /// before that service. The daemon waits for this very stop, and its timeout would get the host fenced. A second job merges
+    /// with the first and lifts its ordering.
     async fn unblock_during_drain(&self, unit: &str) -> Infallible {
         loop {
             tokio::time::sleep(UNBLOCK_INTERVAL).await;
@@ -165,13 +162,14 @@ impl Systemd {
         }
     }
 
-    /// The unit is the cluster's.
+    /// Puts the unit under the cluster's control by installing the drop-in.
     async fn take(&self, unit: &str) -> zbus::Result<()> {
         drop_in::write(&self.folder, unit)?;
         self.manager.reload().await
     }
 
-    /// Why a service must not be started: after a crash systemd would start it here, and the cluster elsewhere.
+    /// Returns an error if the service has `Restart=` despite the drop-in. After a crash systemd would restart it here, while the
+    /// cluster starts it elsewhere.
     async fn restarted_by_systemd(&self, unit: &str) -> zbus::Result<Option<AgentError>> {
         if !unit.ends_with(".service") {
             return Ok(None);
@@ -188,7 +186,7 @@ impl Systemd {
         Ok((restart != "no").then(|| AgentError::generic(text)))
     }
 
-    /// Whether the unit runs. One that an earlier release or Pacemaker has started is taken as it is today.
+    /// Monitors the unit. First installs the current drop-in if an earlier release or Pacemaker has started the unit.
     async fn look(&self, unit: &str) -> zbus::Result<Answer> {
         if drop_in::is_old(&self.folder, unit) {
             self.take(unit).await?;
@@ -196,12 +194,12 @@ impl Systemd {
         self.state(unit).await
     }
 
-    /// The unit is systemd's alone again.
+    /// Returns the unit to systemd's control by removing the drop-in.
     async fn release(&self, unit: &str) -> zbus::Result<()> {
         if drop_in::remove(&self.folder, unit) { self.manager.reload().await } else { Ok(()) }
     }
 
-    /// Whether the unit runs, once it is not on its way any more.
+    /// Waits until the unit has left any transitional state, and reports whether it runs.
     async fn state(&self, unit: &str) -> zbus::Result<Answer> {
         loop {
             let state = self.unit(unit).await?.active_state().await?;
@@ -233,11 +231,7 @@ impl Systemd {
         unit.cache_properties(CacheProperties::No).build().await
     }
 
-    /// The names of all units that can be a resource, without `.service`, in order.
-    ///
-    /// # Errors
-    ///
-    /// systemd does not answer.
+    /// Returns the sorted names of all units that can be a resource, without `.service`.
     pub(super) async fn list(&self) -> zbus::Result<Vec<String>> {
         let loaded = self.manager.list_units().await?.into_iter().map(|unit| unit.0);
         let files = self.manager.list_unit_files().await?.into_iter().map(|(path, _)| path);
@@ -251,7 +245,7 @@ impl Systemd {
     }
 }
 
-/// How a job ended.
+/// Waits for the end of a job, and returns its result, such as `done`.
 async fn job_end(ended: &mut JobRemovedStream, job: &OwnedObjectPath) -> zbus::Result<String> {
     loop {
         let next = std::future::poll_fn(|context| std::pin::Pin::new(&mut *ended).poll_next(context)).await;

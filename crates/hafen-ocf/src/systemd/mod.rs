@@ -1,5 +1,5 @@
-//! Class `systemd`: units as agents of a cluster (Pacemaker Explained, "Systemd"), over D-Bus, as the manual of
-//! `org.freedesktop.systemd1` describes it. Starting and stopping wait for systemd's job to end; who calls bounds the time.
+//! The resource class `systemd`, which uses units as agents (Pacemaker Explained, "Systemd") through the D-Bus API
+//! `org.freedesktop.systemd1`. A start or stop waits for systemd's job to end, and the caller enforces the timeout.
 
 mod bus;
 mod drop_in;
@@ -12,20 +12,20 @@ use std::time::Duration;
 use crate::{AgentError, OcfCode};
 use bus::Systemd;
 
-/// Names the unit, as it names the type of an agent of class `ocf`.
+/// The environment variable with the unit's name. For class `ocf` it has the agent's type.
 const UNIT_VARIABLE: &str = "OCF_RESOURCE_TYPE";
-/// Names the folder of units of this boot where it is not systemd's own.
+/// The environment variable that overrides [`FOLDER`].
 const FOLDER_VARIABLE: &str = "HAFEN_SYSTEMD_FOLDER";
-/// The folder of units of this boot (`systemd.unit(5)`).
+/// systemd's runtime unit folder (`systemd.unit(5)`), which lasts for one boot.
 const FOLDER: &str = "/run/systemd/system";
-/// How long systemd may take to say which units there are.
+/// Timeout for listing or looking up units.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What an action prints, or why it failed.
+/// An action's standard output, or its error.
 type Answer = Result<String, AgentError>;
 
-/// Does an action on the unit that the environment names, on the system's bus (`start`, `stop`, `monitor`, `status`,
-/// `meta-data`), or lists the units that can be resources (`list`). The exit status.
+/// Runs `start`, `stop`, `monitor`, `status` or `meta-data` on the unit that the environment names. `list` prints the units that
+/// can be resources. Returns the exit status.
 pub fn main(action: &str) -> i32 {
     let answer = if action == "list" { Ok(list()) } else { act(action) };
     match answer {
@@ -37,13 +37,13 @@ pub fn main(action: &str) -> i32 {
     }
 }
 
-/// Whether systemd runs on this host, as `sd_booted(3)` tells.
+/// Whether systemd runs on this host, by the test of `sd_booted(3)`.
 #[must_use]
 pub fn runs() -> bool {
     folder().is_dir()
 }
 
-/// Whether this host has the unit. The list of units cannot tell: it lacks instances of templates, and is slow to make.
+/// Whether this host has the unit. The list of units is no substitute: it lacks instances of templates, and is slow to build.
 ///
 /// # Errors
 ///
@@ -72,7 +72,8 @@ fn act(action: &str) -> Answer {
     done.unwrap_or_else(|error| Err(AgentError::generic(error.to_string())))
 }
 
-/// Where systemd does not run none of its units does. A stop that failed would have the host fenced, and the next one, too.
+/// Returns an action's result on a host without systemd, where no unit can run. A stop succeeds: a failure would get this host
+/// fenced, and then the next.
 fn without_systemd(action: &str, name: &str) -> Answer {
     if action == "stop" {
         return Ok(String::new());
@@ -81,7 +82,7 @@ fn without_systemd(action: &str, name: &str) -> Answer {
     Err(AgentError::new(OcfCode::NotInstalled, text))
 }
 
-/// One name a line; nothing where no systemd answers.
+/// Returns the units' names, one per line. The text is empty if systemd does not answer.
 fn list() -> String {
     let names = query(Systemd::list).unwrap_or_default();
     names.iter().map(|name| format!("{name}\n")).collect()

@@ -1,4 +1,4 @@
-//! Names of units, and what is said of them.
+//! The names and OCF metadata of systemd units.
 
 /// The kinds of units (`systemd.unit(5)`).
 const SUFFIXES: [&str; 11] = [
@@ -15,7 +15,7 @@ const SUFFIXES: [&str; 11] = [
     ".scope",
 ];
 
-/// The unit's full name: a service, where no kind is said.
+/// Returns a unit's full name. Appends `.service` if the name has no unit suffix.
 pub(super) fn full_name(name: &str) -> String {
     if SUFFIXES.iter().any(|suffix| name.ends_with(suffix)) {
         name.to_owned()
@@ -24,7 +24,8 @@ pub(super) fn full_name(name: &str) -> String {
     }
 }
 
-/// The name of a resource for a unit; nothing for templates, which need an instance's name.
+/// Returns the name by which a resource refers to a unit. Returns `None` for a template, which needs an instance name, and for a
+/// kind of unit that is not offered.
 pub(super) fn resource_name(unit: &str) -> Option<&str> {
     let kinds = [".service", ".socket", ".mount", ".timer", ".path"];
     if unit.contains("@.") || !kinds.iter().any(|kind| unit.ends_with(kind)) {
@@ -33,7 +34,7 @@ pub(super) fn resource_name(unit: &str) -> Option<&str> {
     Some(unit.strip_suffix(".service").unwrap_or(unit))
 }
 
-/// What is told of a unit as an OCF agent would in its metadata.
+/// Returns OCF metadata for a unit.
 pub(super) fn metadata(name: &str, description: &str) -> String {
     let escaped = |text: &str| text.replace('&', "&amp;").replace('<', "&lt;").replace('"', "&quot;");
     let (name, description) = (escaped(name), escaped(description));

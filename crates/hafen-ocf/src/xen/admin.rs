@@ -1,4 +1,4 @@
-//! What `hafen vm` asks of `xl`: its guests, their files and their consoles.
+//! The `xl` calls behind `hafen vm`: listing domains, and finding their configuration files and consoles.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -24,7 +24,7 @@ use crate::outcome::AgentError;
 use crate::program;
 
 const FOLDERS: [&str; 3] = ["/etc/xen/auto", "/etc/xen/vm", "/etc/xen"];
-/// The ends of the names of files that are old copies.
+/// The name suffixes of backup files, which are ignored.
 const COPIES: [&str; 8] = ["~", ".bak", ".old", ".orig", ".save", ".dpkg-old", ".dpkg-dist", MOVED_ASIDE];
 
 impl From<AgentError> for String {
@@ -37,14 +37,14 @@ fn xl() -> Xl {
     Xl { deadline: deadline() }
 }
 
-/// Nothing on a host without Xen.
+/// Returns `None` on a host without Xen.
 pub(crate) fn facts() -> Result<Option<Facts>, String> {
     if is_no_xen_host() {
         return Ok(None);
     }
     let info = xl().info()?;
     let number = |key| info.value(key).parse::<u64>().unwrap_or(0);
-    // Without that option `xl` takes what it needs from Domain-0.
+    // Without `dom0_mem`, `xl` takes the memory that it needs from Domain-0.
     let is_fixed = info.value("xen_commandline").contains("dom0_mem=");
     let all = Domain::table(&xl().run("list", &[])?).unwrap_or_default();
     let own_mib = all.iter().find(|one| one.id == 0 && is_fixed).map_or(RESERVED_MIB, |one| one.memory_mib);
@@ -58,7 +58,7 @@ pub(crate) fn facts() -> Result<Option<Facts>, String> {
     }))
 }
 
-/// A number of `xl info`. Nothing on a host without Xen.
+/// Returns a numeric value of `xl info`, or `None` on a host without Xen.
 pub(crate) fn count(key: &str) -> Result<Option<u64>, String> {
     Ok((!is_no_xen_host()).then(|| xl().info()).transpose()?.map(|info| info.value(key).parse().unwrap_or(0)))
 }
@@ -70,7 +70,7 @@ fn files_in(folder: PathBuf) -> impl Iterator<Item = PathBuf> {
     entries.filter(move |entry| is_in_use(&entry.file_name().to_string_lossy())).map(|entry| entry.path())
 }
 
-/// A file of a CPU pool has a name too.
+/// Parses a file as a VM's configuration. A name is not enough to recognize one, since a CPU pool's file has one too.
 fn guest_in(path: &Path) -> Option<Guest> {
     let boots = |text| {
         ["disk", "kernel", "bootloader", "vif"].iter().any(|key| XlConfig::parse(text).value(key).is_some())
@@ -91,7 +91,7 @@ pub(crate) fn guests() -> Result<Vec<Found>, String> {
         .collect();
     let folders = xen_autostart::folder(&Paths::default()).into_iter().chain(FOLDERS.map(PathBuf::from));
     let in_folders = folders.flat_map(files_in).filter_map(|path| Some((path.clone(), guest_in(&path)?)));
-    // The file that a guest was started from counts before others with its name.
+    // The file from which a VM was started takes precedence over others that define the same name.
     let mut files: Vec<_> =
         in_folders.filter(|(_, one)| started.iter().all(|(_, other)| other.name != one.name)).collect();
     files.extend(started);
@@ -119,7 +119,7 @@ pub(crate) fn guests() -> Result<Vec<Found>, String> {
     Ok(names.into_iter().map(found).collect())
 }
 
-/// The specifications of a domain's disks.
+/// Returns the xl disk specifications of a running domain.
 pub(super) fn live_disks(domain: &Domain) -> Result<Vec<String>, String> {
     let specification = |disk: &Value| {
         let text = |key: &str| disk[key].as_str().filter(|text| !text.is_empty());
@@ -137,7 +137,7 @@ pub(super) fn find(name: &str) -> Result<Option<Domain>, String> {
     Ok(xl().guests()?.into_iter().find(|domain| domain.name == name))
 }
 
-/// The definition with the disks that the guest runs with.
+/// Returns the definition with the running domain's disks, or `None` if there is no domain. Also renews the baseline.
 pub(crate) fn running(guest: &Guest) -> Result<Option<Guest>, String> {
     let Some(domain) = find(&guest.name)? else { return Ok(None) };
     let running = live_disks(&domain)?;
@@ -157,15 +157,15 @@ pub(crate) fn balloon(guest: &Guest) -> Result<(), String> {
     Ok(xl().on(&domain, "mem-set", &[&format!("{}m", guest.sizes.memory_mib)])?)
 }
 
-/// Takes the guest's files out of the folder of those that start at boot.
+/// Removes the VM's files from the autostart folder.
 pub(crate) fn release(guest: &Guest) -> Result<(), String> {
     xen_autostart::remove(&Paths::default(), &guest.name).map_err(|error| error.to_string())?;
-    // For the baseline of its disks, which the next comparison takes otherwise.
+    // Record the baseline of its disks. Otherwise the next comparison does.
     drop(running(guest));
     Ok(())
 }
 
-/// The console of a resource, if it is a guest of xl here.
+/// Returns a resource's console, or `None` if xl does not run it on this host.
 pub(crate) fn console(resource: &str, kind: ConsoleKind) -> Result<Option<Endpoint>, String> {
     let Some(name) = Notes::of(resource).read(Note::Name) else { return Ok(None) };
     let Some(domain) = find(&name)? else { return Ok(None) };

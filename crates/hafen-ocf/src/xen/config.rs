@@ -1,4 +1,4 @@
-//! A guest's configuration file, in the syntax of xl.cfg(5).
+//! Reads a VM's configuration file, in the syntax of xl.cfg(5).
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -12,12 +12,13 @@ use hafen_vm::XlConfig;
 use crate::deadline::Deadline;
 
 const SIZE_LIMIT_BYTES: u64 = 1 << 20;
-/// The file may be on storage that hangs.
+/// Timeout for reading the file, whose storage may hang.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) struct Config {
     pub(super) settings: XlConfig,
-    /// The content, where `xl` cannot read it from the file: that has a byte order mark or carriage returns, or there is none.
+    /// The text to pass to `xl` if it cannot use the file: the file has a byte order mark or carriage returns, or there is no
+    /// file.
     pub(super) cleaned: Option<Vec<u8>>,
 }
 
@@ -38,7 +39,7 @@ impl Config {
         Ok(Self::parse(&bytes))
     }
 
-    /// A definition that the cluster keeps.
+    /// Wraps a definition that is stored in the cluster.
     pub(super) fn stored(text: String) -> Self {
         Self { settings: XlConfig::parse(&text), cleaned: Some(text.into_bytes()) }
     }

@@ -1,7 +1,8 @@
 //! Carries `xl block-attach` and `block-detach` over to a VM's definition.
 //!
-//! As for libvirt, a baseline separates them from edits that wait for the next start. Xen has no place for one, so it is a note on the host,
-//! and holds for one domain id. It is taken at an import, or at the domain's first comparison with its definition.
+//! As for libvirt, a baseline separates them from edits that wait for the next start. Xen cannot store one with the domain, so it
+//! is a state file on the host, valid for one domain id. It is recorded at an import, or at the domain's first comparison with
+//! its definition.
 
 use hafen_domain::{Followed, Guest, Hardware};
 
@@ -24,7 +25,7 @@ fn renew_agreed(domain: &Domain, guest: &Guest, running: &[String]) -> Hardware 
     agreed
 }
 
-/// Takes a domain's disks as its baseline, if it has none or they agree with its definition.
+/// Records a domain's disks as its baseline, if it has none or they match its definition.
 pub(super) fn renew_baseline(domain: &Domain, guest: &Guest, running: &[String], agrees: bool) {
     if !domain.is_running() {
         return;
@@ -35,12 +36,12 @@ pub(super) fn renew_baseline(domain: &Domain, guest: &Guest, running: &[String],
     }
 }
 
-/// `xl` lists only some disks of a domain that it is creating or destroying.
+/// Returns the VM's domain if it is running. `xl` lists only some disks of a domain that it is creating or destroying.
 fn running_domain(guest: &Guest) -> Result<Domain, String> {
     find(&guest.name)?.filter(Domain::is_running).ok_or_else(|| format!("{} is not running", guest.name))
 }
 
-/// The followed definition, the domain's disks, and those on which both last agreed.
+/// Returns the updated definition, the domain's disks, and the disks on which both last agreed.
 fn compare(guest: &Guest) -> Result<(Followed, Vec<String>, Hardware), String> {
     let domain = running_domain(guest)?;
     let running = live_disks(&domain)?;
@@ -57,7 +58,7 @@ pub(crate) fn follow(guest: &Guest) -> Result<Followed, String> {
     Ok(compare(guest)?.0)
 }
 
-/// The definition for `hafen vm accept`. Edits that wait for the next start are kept.
+/// Returns the definition for `hafen vm accept`. Edits that wait for the next start are kept.
 pub(crate) fn accept(guest: &Guest) -> Result<Guest, String> {
     let (followed, running, agreed) = compare(guest)?;
     followed.definition.accepting_xl(&running, &agreed)

@@ -7,13 +7,13 @@ use super::notes::{Note, Notes};
 use super::xl::{Xl, is_no_xen_host};
 use crate::deadline::Deadline;
 
-/// The domain that the agent last took for this resource.
+/// Returns the domain that the agent last identified as this resource.
 pub(crate) fn noted(resource: &str) -> Option<DomainId> {
     Notes::of(resource).read(Note::Name).map(|name| DomainId { name, uuid: None })
 }
 
-/// The domains that can still run, including those of libvirt, each with its pause.
-/// The pauses of a start, a reboot or a migration do not count.
+/// Returns the domains that can still run, including libvirt's, each with the reason of its pause, if any. Ignores the pauses of
+/// a start, a reboot or a migration.
 pub(crate) fn domains(deadline: Deadline) -> Result<Vec<(DomainId, VmCopy, Option<Pause>)>, String> {
     if is_no_xen_host() {
         return Ok(Vec::new());

@@ -1,4 +1,8 @@
-//! The copies of a guest on this host.
+//! Finds, classifies and destroys the domains (copies) of one Xen VM on this host.
+//!
+//! A migration renames domains and can leave several, and during a reboot Xen lists none. So the agent matches domains by their
+//! base name, and counts a VM as gone only when no `xl` process could create it again. Otherwise the cluster could start a second
+//! copy of a VM that it takes for stopped.
 
 use std::thread;
 use std::time::Duration;
@@ -10,14 +14,14 @@ use super::xl::{Domain, Xl};
 use crate::deadline::Deadline;
 use crate::outcome::AgentError;
 
-/// `xl` appends this to the target's copy until the source has given the guest up.
+/// The suffix that `xl` appends to the name of the target's copy until the source has given the VM up.
 const INCOMING: &str = "--incoming";
-/// And this to the source's copy just before it does.
+/// The suffix that `xl` appends to the name of the source's copy just before the hand-over.
 const MIGRATED_AWAY: &str = "--migratedaway";
-/// Between two calls of `xl` that wait for a change.
+/// Polling interval for calls of `xl` that wait for a change.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The name without what a migration appends.
+/// Returns a domain's name without a migration suffix.
 pub(super) fn base_name(name: &str) -> &str {
     name.strip_suffix(INCOMING).or_else(|| name.strip_suffix(MIGRATED_AWAY)).unwrap_or(name)
 }
@@ -26,10 +30,10 @@ pub(super) fn pause(deadline: Deadline) {
     thread::sleep(deadline.left().min(LOOK_INTERVAL));
 }
 
-/// Of several copies, the one that comes first here counts.
+/// The state of a copy. If there are several copies, the one with the earliest variant counts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum State {
-    /// Also when a user has paused it.
+    /// Running, or paused by a user.
     Running,
     /// The source's copy at the end of a transfer.
     Suspended,
@@ -37,7 +41,8 @@ pub(super) enum State {
     Arrived,
     /// Shut down, crashed or dying.
     Ended,
-    /// Must never run. It was not handed over, and the source may have resumed its own copy. Or it is a paused foreign copy.
+    /// Must never run: an incoming copy that was not handed over, so that the source may have resumed its own, or a paused
+    /// foreign copy.
     Incoming,
 }
 
@@ -81,7 +86,7 @@ impl Guest<'_> {
         if is_foreign { State::Incoming } else { State::of(domain) }
     }
 
-    /// The copy that counts.
+    /// Returns the copy that determines the VM's state: see [`State`].
     pub(super) fn look(&self) -> Result<Option<(State, Domain)>, AgentError> {
         Ok(self
             .copies()?
@@ -90,7 +95,7 @@ impl Guest<'_> {
             .min_by_key(|(state, _)| *state))
     }
 
-    /// The same, after a reboot that may be under way.
+    /// Like [`Self::look`], but first waits for a reboot that may be in progress.
     pub(super) fn look_past_reboot(&self) -> Result<Option<(State, Domain)>, AgentError> {
         let patience = Deadline::after(self.xl.deadline.left() / 2);
         loop {
@@ -131,7 +136,7 @@ impl Guest<'_> {
         }
     }
 
-    /// Destroys all copies, and ends what could bring one back.
+    /// Destroys all copies, and ends the `xl` processes that could create one again.
     pub(super) fn destroy_all(&self) -> Result<(), AgentError> {
         self.destroy(|_| true)?;
         let watchers = self.watchers()?;
@@ -139,7 +144,7 @@ impl Guest<'_> {
             return Ok(());
         }
         let have_ended = || watchers.iter().all(|watcher| !watcher.process.is_running()).then_some(());
-        // One may still be releasing the guest's disks.
+        // An `xl` process may still be releasing the VM's disks, so wait before killing it.
         if Deadline::after(self.xl.deadline.left() / 4).poll(have_ended).is_none() {
             watchers.iter().for_each(|watcher| watchers::kill(watcher.process));
             self.xl

@@ -1,4 +1,4 @@
-//! Starting, stopping and monitoring a guest.
+//! The actions `start`, `stop` and `monitor` of `ocf:hafen:xen`.
 
 use std::time::Duration;
 
@@ -14,12 +14,12 @@ use crate::operation::Operation;
 use crate::outcome::{AgentError, OcfCode};
 use crate::{cluster, hypervisor, monitor_scripts, shared_disks};
 
-/// A guest that is still booting misses a request to shut down.
+/// Interval at which the shutdown request is repeated, since a guest that is still booting misses it.
 const SHUTDOWN_INTERVAL: Duration = Duration::from_secs(10);
-/// What a stop keeps for destroying the guest, at most.
+/// The part of a stop's timeout that is reserved, at most, for destroying the domain.
 const DESTROY_RESERVE: Duration = Duration::from_secs(30);
 
-/// Whether the guest could start on this host.
+/// Checks that the VM could start on this host, and returns its configuration.
 pub(super) fn validate(
     parameters: &Parameters,
     stored: Option<String>,
@@ -50,7 +50,7 @@ pub(super) fn start(guest: &Guest<'_>, config: &Config, stored: Option<String>) 
                 || hypervisor::definition(&guest.parameters.xmfile),
                 |text| hafen_domain::Guest::parse(text).ok(),
             );
-            // Only libvirt's definitions can record a choice.
+            // `is_stored` is false below: only libvirt's definitions can record the user's choice between two files of a disk.
             defined.map_or(Ok(()), |defined| {
                 shared_disks::refuse_disks_in_use(&defined.disks, guest.xl.deadline)?;
                 cluster::refuse_stale_disks(
@@ -106,7 +106,7 @@ pub(super) fn stop(guest: &Guest<'_>, operation: &Operation) -> Result<(), Agent
     guest.notes.forget_migration()
 }
 
-/// Asks the guest to shut down, until it has or the time is over.
+/// Repeats the shutdown request until the guest has shut down or the deadline passes.
 fn shut_down(guest: &Guest<'_>) {
     let patience = guest.xl.deadline;
     let interval = SHUTDOWN_INTERVAL.min(patience.left() / 3);
@@ -132,10 +132,10 @@ fn shut_down(guest: &Guest<'_>) {
 
 fn ask(guest: &Guest<'_>, domain: &Domain) -> Result<(), AgentError> {
     if domain.is_paused() {
-        // Not resumed for a clean shutdown: it may have been paused because it also runs elsewhere.
+        // Do not resume it for a clean shutdown: it may have been paused because it also runs elsewhere.
         return guest.xl.on(domain, "destroy", &[]);
     }
-    // Only HVM guests have the button.
+    // Only HVM guests have a power button.
     if guest.parameters.shutdown_acpi && guest.xl.on(domain, "trigger", &["power"]).is_ok() {
         return Ok(());
     }

@@ -87,7 +87,7 @@ const PARAMETERS: [Description; 10] = [
     ),
 ];
 
-/// Name, and the advised timeout and interval in seconds.
+/// Each action's name, and its suggested timeout and interval in seconds.
 const ACTIONS: [(&str, u32, Option<u32>); 8] = [
     ("start", 60, None),
     ("stop", 120, None),

@@ -1,11 +1,15 @@
-//! Live migration, and the steps that settle a broken one.
+//! Live migration with `xl`, and the steps that recover a broken one (`hafen_protocol::handover`).
+//!
+//! During a migration both hosts have a copy of the VM, and running both would corrupt its disks. So the VM arrives paused,
+//! `migrate_to` succeeds only when the source's copy is gone, and only `migrate_from` resumes the target's. The domains' names
+//! show how far a migration has come:
 //!
 //! | `xl migrate -p` | source | target |
 //! |---|---|---|
 //! | copies the memory | `NAME` runs | `NAME--incoming` |
 //! | copies the rest | `NAME` is suspended | `NAME--incoming` |
 //! | hands over | `NAME--migratedaway` | `NAME`, paused |
-//! | is done | nothing | `NAME`, paused |
+//! | is done | no domain | `NAME`, paused |
 //!
 //! After a failure in the first two rows `xl` resumes the source's copy. So `NAME--incoming` never counts as complete.
 
@@ -24,7 +28,7 @@ use crate::{cluster, program};
 pub(super) const NO_SHADOW_PAGING: &str = "this Xen has no shadow paging and cannot live-migrate PV guests. \
     'op migrate_to on-fail=restart' allows stop and start instead. Or make the guest PVH or HVM";
 
-/// A local receiver that greets, reads the beginning of the guest, and hangs up.
+/// A local receiver that makes a migration fail: it sends xl's banner, reads the first MiB of the stream, and disconnects.
 const FAILING_RECEIVER: &str = "xl migrate-receive </dev/null 2>/dev/null; exec head -c 1048576 >/dev/null";
 
 pub(super) fn migrate_to(guest: &Guest<'_>, operation: &Operation) -> Result<(), AgentError> {
@@ -132,7 +136,7 @@ fn resume(guest: &Guest<'_>, domain: &Domain) -> Result<Found, AgentError> {
     if domain.name != guest.name {
         guest.xl.run("rename", &["--", &domain.id.to_string(), &guest.name])?;
     }
-    // Xen 4.17's xl has no command that resumes a suspended domain. But it does so after each transfer that fails.
+    // Xen 4.17's xl has no command to resume a suspended domain. But it resumes one after a failed transfer, so cause one.
     let outcome = guest.xl.run("migrate", &["-s", "", &domain.id.to_string(), FAILING_RECEIVER]);
     match guest.look()? {
         Some((State::Running, _)) => guest.notes.forget_migration().map(|()| Found::Running),

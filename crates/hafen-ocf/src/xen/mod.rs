@@ -1,4 +1,4 @@
-//! The agent `ocf:hafen:xen`: a guest of Xen's `xl`. Its migration keeps the contract of [`hafen_protocol::handover`].
+//! The agent `ocf:hafen:xen`, which runs a VM with Xen's `xl`. Its migration keeps the contract of [`hafen_protocol::handover`].
 
 pub(crate) mod admin;
 mod config;
@@ -28,7 +28,7 @@ use notes::{Note, Notes};
 use parameters::Parameters;
 use xl::Xl;
 
-/// Runs an action with the parameters of the environment; the exit status.
+/// Runs an action with the parameters from the environment, and returns the exit status.
 pub(crate) fn main(action: &str) -> i32 {
     match action {
         "meta-data" => print!("{}", metadata::to_xml()),
@@ -44,7 +44,7 @@ fn act(action: &str) -> Result<i32, AgentError> {
     let variable = |name: &str| std::env::var(name).ok();
     let operation = Operation::from_variables(variable);
     let xl = Xl { deadline: Deadline::after(operation.own_limit()) };
-    // Only actions that begin something refuse wrong parameters. A stop that did would have the host fenced.
+    // Only actions that begin something refuse invalid parameters. A stop that did would get the host fenced.
     let (parameters, validity) = Parameters::from_variables(variable);
     let notes = Notes::of(&parameters.resource);
     let guest = || {
@@ -77,7 +77,7 @@ fn act(action: &str) -> Result<i32, AgentError> {
         "stop" => lifecycle::stop(&guest()?, &operation)?,
         "migrate_to" => validity.and_then(|()| migration::migrate_to(&guest()?, &operation))?,
         "migrate_from" => migration::migrate_from(&guest()?)?,
-        // Each action reads its parameters anew. A failure here would restart the guest.
+        // Nothing to reload: each action reads its parameters again. A failure here would restart the VM.
         "reload-agent" => {}
         "validate-all" if has_no_file => validity?,
         "validate-all" => {

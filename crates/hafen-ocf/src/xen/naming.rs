@@ -1,4 +1,7 @@
-//! Which domain belongs to the resource, also when its configuration file has changed or is gone.
+//! Finds a resource's domain, even if its configuration file has changed or is gone.
+//!
+//! A probe may report "not running" only if it knows which domain to check, or if the host has no domain that could be the VM. A
+//! wrong guess lets the cluster start a second copy.
 
 use super::config::Config;
 use super::guest::{State, base_name};
@@ -9,7 +12,7 @@ use super::xl::Xl;
 use crate::identify;
 use crate::outcome::{AgentError, OcfCode};
 
-/// The name of the domain.
+/// Returns the name of the resource's domain.
 pub(super) fn find(
     parameters: &Parameters,
     notes: &Notes,
@@ -19,7 +22,7 @@ pub(super) fn find(
     let in_file =
         || Config::read(&parameters.xmfile, xl.deadline).ok()?.settings.value("name").map(str::to_owned);
     let name = match (notes.read(Note::Name), parameters.name.clone().or_else(in_file)) {
-        // A guest keeps the name that it was started with.
+        // A VM keeps the name that it was started with.
         (Some(old), Some(new)) if old != new && is_in_use(&old, xl)? => old,
         (_, Some(name)) | (Some(name), None) => name,
         (None, None) if action == "start" => parameters.resource.clone(),
@@ -50,7 +53,7 @@ fn search(parameters: &Parameters, notes: &Notes, xl: Xl) -> Result<Search, Agen
     for watcher in Watcher::all()? {
         match watcher.file() {
             Some(file) if file == parameters.xmfile => return Ok(Search::Found(watcher.name)),
-            // A path that leads nowhere may be a link to the missing file.
+            // A path that does not resolve may be a link to the missing file, so it explains nothing.
             Some(file) if file.exists() => explained.push(watcher.name),
             _ => {}
         }
@@ -70,8 +73,8 @@ fn search(parameters: &Parameters, notes: &Notes, xl: Xl) -> Result<Search, Agen
     Ok(Search::Unexplained(names))
 }
 
-/// Any unexplained domain could be the guest. A probe then fails as "not configured", so that the cluster starts it nowhere.
-/// The stop that follows succeeds: a mistyped path must not have the host fenced.
+/// Fails if one of the unexplained domains could be the VM. A probe then fails as "not configured", so that the cluster starts
+/// the VM nowhere. The stop that follows succeeds: a mistyped path must not get the host fenced.
 fn rule_out(
     names: &[String],
     parameters: &Parameters,

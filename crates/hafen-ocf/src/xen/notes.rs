@@ -1,4 +1,4 @@
-//! What the agent remembers of a resource. Like the domains, it lasts until the host reboots.
+//! The agent's state files ("notes") for a resource. Like the domains, they last until the host reboots.
 
 use std::path::PathBuf;
 use std::{fs, io};
@@ -9,21 +9,21 @@ use crate::outcome::AgentError;
 pub(super) enum Note {
     /// The domain's name.
     Name,
-    /// A probe or a start has reported that it found no guest to name.
+    /// A monitor could not identify the domain, or a start failed its validation. The next stop may then succeed without a name.
     Nameless,
     /// The configuration file, cleaned for `xl`.
     Config,
-    /// The domain and the process of a migration from this host.
+    /// The domain id and the process of a migration from this host.
     Transfer,
-    /// What `xl migrate` printed.
+    /// The output of `xl migrate`.
     Log,
-    /// The guest has not run here since the target got its state.
+    /// The VM has not run here since the target got its state.
     Left,
-    /// The id of a domain that the cluster paused, because somebody started it while the VM ran on another host.
+    /// The id of a domain that the cluster paused, because it was started outside the cluster while the VM ran on another host.
     Foreign,
-    /// The id of a domain, and the baseline of its disks. This note is under the domain's name.
+    /// The id of a domain, and the baseline of its disks. This note is stored under the domain's name instead of the resource's.
     Disks,
-    /// The same for the disks and CDs on which the domain and its definition last agreed.
+    /// Like [`Note::Disks`], for the disks and CDs on which the domain and its definition last agreed.
     Agreed,
 }
 
@@ -69,7 +69,7 @@ impl Notes {
             .map_err(|error| AgentError::generic(format!("cannot write {}: {error}", path.display())))
     }
 
-    /// For actions that a full disk must not fail.
+    /// Writes a note, and only warns on an error. For actions that must not fail on a full disk.
     pub(super) fn try_write(&self, note: Note, content: &str) {
         if self.read(note).as_deref() != Some(content)
             && let Err(error) = self.write(note, content)
@@ -92,7 +92,7 @@ impl Notes {
         self.remove(Note::Left).and_then(|()| self.remove(Note::Transfer))
     }
 
-    /// The domain names of all resources.
+    /// Returns the recorded domain names of all resources.
     pub(super) fn all_names(&self) -> Vec<String> {
         let paths = fs::read_dir(&self.folder).into_iter().flatten().flatten().map(|entry| entry.path());
         let names = paths.filter(|path| path.extension().is_some_and(|end| end == Note::Name.extension()));

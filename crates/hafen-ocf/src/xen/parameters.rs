@@ -10,7 +10,7 @@ use crate::values::{configured, parse_boolean, parse_number, parse_time};
 
 pub(super) const RESERVED_MIB: u64 = 512;
 
-/// The metadata describes them.
+/// The parsed parameters. The agent's metadata describes them.
 pub(crate) struct Parameters {
     pub(super) resource: String,
     pub(super) xmfile: PathBuf,
@@ -45,7 +45,7 @@ impl<V: Fn(&str) -> Option<String>> Reader<V> {
 }
 
 impl Parameters {
-    /// Reads them from variables. A wrong one gets its default, and the first fault is returned too.
+    /// Parses the parameters, and returns them with the first error. An invalid value is replaced by its default.
     pub(crate) fn from_variables(
         variable: impl Fn(&str) -> Option<String>,
     ) -> (Self, Result<(), AgentError>) {
@@ -74,7 +74,7 @@ impl Parameters {
     }
 }
 
-/// A name that can be given to `xl create`, and be recognised in `xl list`.
+/// Validates that a name can be passed to `xl create`, and be recognised in `xl list`.
 pub(super) fn parse_name(parameter: &str, name: &str) -> Result<String, AgentError> {
     if name.trim() != name || name.contains(|sign: char| sign.is_control() || "\"\\/".contains(sign)) {
         return Err(configured(parameter, name, "a name without double quotes, slashes or spaces around it"));

@@ -1,8 +1,8 @@
-//! Takes a domain's processes out of login sessions.
+//! Moves a domain's processes out of login sessions.
 //!
-//! `xl migrate` runs its receiver by ssh, so the domain's device model and its watcher begin in that login's scope. systemd stops such
-//! scopes as soon as the host shuts down, and the guest would lose its devices before the drain reaches it. They join the agent's cgroup,
-//! where the processes of a guest that the agent started are.
+//! `xl migrate` runs its receiver over ssh, so the domain's device model and its `xl` watcher process begin in that login's
+//! scope. systemd stops such scopes as soon as the host shuts down, and the VM would lose its devices before the drain reaches
+//! it. So they are moved to the agent's cgroup, which also has the processes of the VMs that the agent started.
 
 use std::fs;
 use std::path::Path;

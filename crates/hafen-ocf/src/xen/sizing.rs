@@ -1,14 +1,14 @@
-//! `allow_mem_management` and `autoset_utilization_*`. Their failures are warnings: the guest runs without them.
+//! Implements `allow_mem_management` and `autoset_utilization_*`. Failures are only warnings, since the VM runs without them.
 
 use super::guest::{Guest, State};
 use super::xl::{Domain, Xl};
 use crate::outcome::AgentError;
 use crate::program::tool;
 
-/// Ballooning a guest further is likely to crash it.
+/// Minimum memory for a VM. Ballooning it further is likely to crash the guest.
 const SHARE_MINIMUM_MIB: u64 = 128;
 
-/// Gives the host's guests equal shares of its memory, and leaves `spare` shares free.
+/// Gives the host's VMs equal shares of its memory, and leaves `spare` shares free.
 pub(super) fn share_memory(guest: &Guest<'_>, spare: u64) {
     let xl = guest.xl.within(guest.xl.deadline.left() / 3);
     if guest.parameters.manages_memory

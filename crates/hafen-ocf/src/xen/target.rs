@@ -1,4 +1,4 @@
-//! The target of a migration, and whether it can take the guest.
+//! Finds the ssh login for a migration's target, and checks that the target can take the VM.
 
 use std::process::Command;
 
@@ -9,7 +9,8 @@ use super::xl::{Domain, Info};
 use crate::outcome::AgentError;
 use crate::program::{self, quoted};
 
-/// It never asks, and notices a dead target. Its connection is not shared, so that it ends with the process.
+/// With these options ssh never prompts, and detects a dead target. It does not share its connection, so that ends with the
+/// process.
 const SSH_OPTIONS: [&str; 5] = [
     "-oBatchMode=yes",
     "-oConnectTimeout=20",
@@ -17,10 +18,10 @@ const SSH_OPTIONS: [&str; 5] = [
     "-oServerAliveCountMax=4",
     "-oControlPath=none",
 ];
-/// Between the parts of the target's answer. Login scripts may print something before the first.
+/// Separates the parts of the target's output. Login scripts may print something before the first.
 const SEPARATOR: &str = "//hafen//";
 
-/// How ssh reaches a node.
+/// The ssh destination and options for a host.
 pub(super) struct Login {
     pub(super) address: String,
     pub(super) options: Vec<String>,
@@ -49,12 +50,12 @@ pub(super) fn login(guest: &Guest<'_>, node: &str) -> Result<Login, AgentError> 
     });
     let in_network = crate::cluster::migration_address(node).filter(|_| from_attribute.is_none());
     let address = from_attribute.unwrap_or_else(|| node.to_owned());
-    // `xl` puts it into a line for the shell.
+    // `xl` puts the address into a shell command line.
     let is_plain = address.chars().all(|sign| sign.is_ascii_alphanumeric() || ".-_:%".contains(sign));
     if !is_plain || address.is_empty() || address.starts_with('-') {
         return Err(guest.error(&format!("cannot migrate to '{address}': that is no host name or address")));
     }
-    // The name still selects the host's key and its settings.
+    // The host name still selects the host key and the ssh settings.
     let redirect = in_network
         .into_iter()
         .flat_map(|to| [format!("-oHostName={to}"), format!("-oHostKeyAlias={address}")]);
@@ -64,7 +65,7 @@ pub(super) fn login(guest: &Guest<'_>, node: &str) -> Result<Login, AgentError> 
     })
 }
 
-/// A path that the target must have, and what to say if it does not.
+/// A path that must exist on the target, and the error text if it does not.
 struct Need {
     path: String,
     complaint: String,
@@ -79,7 +80,7 @@ fn needs(guest: &Guest<'_>, config: &Value) -> Vec<Need> {
         })
     };
     let mut needs = Vec::new();
-    // A script makes its disk appear only when the guest arrives.
+    // A disk with a hotplug script appears only when the VM arrives.
     let is_plain = |disk: &&Value| {
         disk["script"].as_str().is_none_or(|script| script.rsplit('/').next() == Some("block"))
     };
@@ -93,7 +94,7 @@ fn needs(guest: &Guest<'_>, config: &Value) -> Vec<Need> {
     for card in devices("nics") {
         let bridge = match card["script"].as_str().and_then(|script| script.rsplit('/').next()) {
             None | Some("vif-bridge") => card["bridge"].as_str(),
-            // VLANs follow the name.
+            // VLAN tags may follow the bridge's name.
             Some("vif-openvswitch") => card["bridge"].as_str().and_then(|name| name.split(['.', ':']).next()),
             Some(_) => None,
         };
@@ -109,7 +110,7 @@ fn needs(guest: &Guest<'_>, config: &Value) -> Vec<Need> {
     needs
 }
 
-/// Asks the target, in one login.
+/// Checks the target's Xen, domains, paths and free memory in a single ssh login.
 pub(super) fn check(
     guest: &Guest<'_>,
     domain: &Domain,
@@ -153,7 +154,7 @@ fn judge(guest: &Guest<'_>, domain: &Domain, needs: &[Need], answer: &str) -> Re
     if let Some(need) = missing.lines().find_map(|line| needs.get(line.parse::<usize>().ok()?)) {
         return Err(need.complaint.clone());
     }
-    // Without that option `xl` takes what it needs from Domain-0.
+    // Without `dom0_mem`, `xl` takes the memory that it needs from Domain-0.
     if !info.value("xen_commandline").contains("dom0_mem=") {
         let dom0_mib = domains.iter().find(|other| other.id == 0).map_or(0, |dom0| dom0.memory_mib);
         free_mib += dom0_mib.saturating_sub(guest.parameters.reserved_mib);

@@ -1,7 +1,7 @@
-//! A run of `xl migrate`.
+//! Starts, tracks and aborts a run of `xl migrate`.
 //!
-//! It outlives the agent, because an `xl` that is killed can leave the guest suspended. To end it early, its ssh is killed.
-//! `xl` then resumes the guest itself, unless it has already handed it over.
+//! Killing `xl` can leave the VM suspended, so the process outlives the agent and is recorded before it begins. To abort it, the
+//! agent kills its ssh instead. `xl` then resumes the VM itself, unless it has already handed it over.
 
 use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
@@ -17,12 +17,13 @@ use super::xl::Domain;
 use crate::deadline::Deadline;
 use crate::outcome::AgentError;
 
-/// Waits until the agent has noted the process. Notes a success even if the agent is gone by then.
+/// The shell script around `xl`. It waits until the agent has recorded the process, and records a success even if the agent is
+/// gone by then.
 const WRAPPER: &str = r#"left=$1; shift; read -r go && xl "$@" && : >"$left""#;
 
 pub(super) struct Transfer {
     pub(super) domain_id: u32,
-    /// It leads a process group.
+    /// The wrapper's shell, which leads a process group.
     process: ProcessIdentity,
 }
 
@@ -48,7 +49,7 @@ impl Transfer {
         Ok(Self { domain_id: domain.id, process })
     }
 
-    /// The last one, until it is settled.
+    /// Returns the last transfer, whose record stays until the migration is settled.
     pub(super) fn noted(notes: &Notes) -> Option<Self> {
         let text = notes.read(Note::Transfer)?;
         let mut words = text.split(' ');
@@ -59,7 +60,7 @@ impl Transfer {
         })
     }
 
-    /// Ends the guest's transfer, if there is one.
+    /// Aborts the VM's transfer, if there is one.
     pub(super) fn abort(guest: &Guest<'_>) -> Result<(), AgentError> {
         match Self::noted(guest.notes) {
             Some(transfer) if !transfer.cut(guest.xl.deadline) => {
@@ -69,7 +70,7 @@ impl Transfer {
         }
     }
 
-    /// Its processes of one program.
+    /// Returns the running processes of `program` in the transfer's process group.
     fn members(&self, program: &str) -> Vec<ProcessIdentity> {
         if ProcessIdentity::of(self.process.pid).is_ok_and(|leader| leader != self.process) {
             return Vec::new();
@@ -84,7 +85,7 @@ impl Transfer {
         !self.process.is_running() && self.members("xl").is_empty()
     }
 
-    /// Cuts the connection; whether `xl` has ended in time.
+    /// Kills the ssh connection, and returns whether `xl` has exited before the deadline.
     pub(super) fn cut(&self, deadline: Deadline) -> bool {
         let ended = deadline.poll(|| {
             self.members("ssh").into_iter().for_each(watchers::kill);
@@ -93,7 +94,7 @@ impl Transfer {
         ended.is_some()
     }
 
-    /// Only for a guest that is destroyed next.
+    /// Kills the whole process group. This can leave the VM suspended, so use it only before destroying the VM.
     pub(super) fn kill(&self) {
         let _ = hafen_sys::kill_group(self.process.pid, Signal::KILL);
     }

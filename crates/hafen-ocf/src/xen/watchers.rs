@@ -1,5 +1,5 @@
-//! The `xl` process that stays behind for each domain. When the guest reboots, it destroys the domain and creates a new one.
-//! In between Xen lists no domain, and yet the guest is not stopped.
+//! Finds the `xl` process ("watcher") that stays in the background for each domain. When the guest reboots, it destroys the
+//! domain and creates a new one. In between Xen lists no domain, although the VM is not stopped.
 
 use std::fs;
 use std::path::PathBuf;
@@ -22,7 +22,7 @@ impl Watcher {
         Ok(pids.into_iter().filter(|pid| is_program(*pid, "xl")).filter_map(Self::of).collect())
     }
 
-    /// Its output goes to `/var/log/xen/xl-NAME.log`, which may have been rotated.
+    /// Recognizes a watcher by its standard output, which is `/var/log/xen/xl-NAME.log` or a rotated version of it.
     fn of(pid: u32) -> Option<Self> {
         let process = ProcessIdentity::of(pid).ok()?;
         let log = fs::read_link(format!("/proc/{pid}/fd/1")).ok()?;
@@ -30,7 +30,7 @@ impl Watcher {
         log.parent()?.ends_with("log/xen").then(|| Self { process, name: base_name(name).to_owned() })
     }
 
-    /// The file that the domain was created from. There is none after a migration.
+    /// Returns the file from which the domain was created, or `None` after a migration.
     pub(super) fn file(&self) -> Option<PathBuf> {
         let line = fs::read_to_string(format!("/proc/{}/cmdline", self.process.pid)).ok()?;
         let mut words = line.split('\0').skip_while(|word| *word != "create");
@@ -42,7 +42,7 @@ pub(super) fn is_program(pid: u32, name: &str) -> bool {
     fs::read_to_string(format!("/proc/{pid}/comm")).is_ok_and(|found| found.trim_end() == name)
 }
 
-/// The caller looks afterwards whether it has ended.
+/// Sends SIGKILL. The caller must check afterwards whether the process has exited.
 pub(super) fn kill(process: ProcessIdentity) {
     if let Ok(handle) = PidFd::open(process.pid)
         && process.is_running()

@@ -1,4 +1,4 @@
-//! Calling `xl`, and reading its answers.
+//! Runs `xl` and parses its output.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -11,7 +11,7 @@ use crate::deadline::Deadline;
 use crate::outcome::AgentError;
 use crate::program;
 
-/// In `/sys/hypervisor/properties/features`.
+/// The bit for Domain-0 in `/sys/hypervisor/properties/features`.
 const FEATURE_DOM0: u64 = 1 << 11;
 
 /// A row of `xl list`.
@@ -20,20 +20,21 @@ pub(crate) struct Domain {
     pub(crate) id: u32,
     pub(super) memory_mib: u64,
     pub(super) cpus: u64,
-    /// Running, blocked, paused, shut down, the reason of that, dying: `-b----`, `---ss-`.
+    /// The state column, such as `-b----` or `---ss-`: running, blocked, paused, shut down, shutdown reason, dying.
     pub(super) flags: [u8; 6],
-    /// Whether it has had processor time on this host.
+    /// Whether the domain has used CPU time on this host.
     pub(super) has_run: bool,
 }
 
 impl Domain {
-    /// All rows. Output that is not understood, or that lacks Domain-0, proves nothing.
+    /// Parses the output of `xl list`. Returns `None` if a row is malformed or Domain-0 is missing, since such output proves
+    /// nothing.
     pub(super) fn table(text: &str) -> Option<Vec<Self>> {
         let rows: Vec<Self> = text.trim().lines().skip(1).map(Self::row).collect::<Option<_>>()?;
         rows.iter().any(|domain| domain.id == 0).then_some(rows)
     }
 
-    /// From the right, because a name can have spaces.
+    /// Parses a row from the right, because a name can contain spaces.
     fn row(line: &str) -> Option<Self> {
         let mut rest = line;
         let mut last = || {
@@ -66,7 +67,7 @@ impl Info {
         pairs.find(|(name, _)| name.trim() == key).map_or("", |(_, value)| value.trim())
     }
 
-    /// Old releases of Xen list neither of the two capabilities.
+    /// Whether this Xen can migrate PV guests, which needs shadow paging. Old releases list neither `pv` nor `shadow`.
     pub(super) fn can_migrate_pv(&self) -> bool {
         let has = |wanted| self.value("virt_caps").split_whitespace().any(|word| word == wanted);
         has("shadow") || !has("pv")
@@ -88,12 +89,12 @@ impl Xl {
             .map_err(|why| AgentError::generic(format!("xl {command} failed: {why}")))
     }
 
-    /// By id: `xl` could take a name for an id or an option, and a migration renames domains.
+    /// Runs a command on a domain by its id. `xl` could mistake a name for an id or an option, and a migration renames domains.
     pub(crate) fn on(self, domain: &Domain, command: &str, words: &[&str]) -> Result<(), AgentError> {
         self.run(command, &[&[domain.id.to_string().as_str()], words].concat()).map(drop)
     }
 
-    /// All domains but Domain-0.
+    /// Returns all domains except Domain-0.
     pub(crate) fn guests(self) -> Result<Vec<Domain>, AgentError> {
         let text = match self.run("list", &[]) {
             Err(_) if is_no_xen_host() => return Ok(Vec::new()),
@@ -108,7 +109,7 @@ impl Xl {
         self.run("info", &[]).map(Info)
     }
 
-    /// The configuration that a domain runs with. The file may say something else by now.
+    /// Returns the configuration that a domain runs with. Its file may have changed since.
     pub(super) fn config(self, domain: &Domain) -> Result<Value, AgentError> {
         let text = self.run("list", &["-l", &domain.id.to_string()])?;
         let list: Value = serde_json::from_str(&text).unwrap_or_default();
@@ -119,7 +120,7 @@ impl Xl {
     }
 }
 
-/// Whether the kernel proves that it is no Domain-0, so that this host cannot have guests.
+/// Whether the kernel proves that this host is not a Domain-0, so that it cannot have Xen VMs.
 pub(crate) fn is_no_xen_host() -> bool {
     // The variable is for tests.
     let sys = PathBuf::from(std::env::var_os("HAFEN_SYSFS").unwrap_or_else(|| "/sys".into()));

@@ -9,10 +9,11 @@ use std::thread;
 
 use hafen_ocf::power_wire::{Answer, Request};
 
-/// Tells this program to be the agent with this action, `-` for the one on standard input.
+/// Environment variable that makes the test binary run as the agent. Its value is the action, or `-` to read that from standard
+/// input.
 const CALL_VARIABLE: &str = "HAFEN_FENCE_TEST_CALL";
 
-/// Not a test: the agent's own process, when this program is started as one.
+/// Not a test: the entry point when the test binary is started as the agent.
 #[test]
 fn agent_process() {
     if let Ok(action) = std::env::var(CALL_VARIABLE) {
@@ -20,13 +21,13 @@ fn agent_process() {
     }
 }
 
-/// How a switch behaves.
+/// The behaviour of a mock power switch.
 #[derive(Clone, Copy, PartialEq)]
 enum Manner {
     Works,
-    /// Agrees to everything and does nothing.
+    /// Acknowledges every command and does nothing.
     Lies,
-    /// Works, except that nothing comes on again.
+    /// Works, but never powers a host on.
     StaysOff,
     Refuses,
     Hangs,
@@ -103,7 +104,7 @@ fn serve(stream: UnixStream, manner: Manner, is_on: &Mutex<bool>, requests: &Mut
     }
 }
 
-/// Calls the agent with lines on standard input: exit status, standard output and error.
+/// Runs the agent with `input` on standard input. Returns the exit status, standard output and standard error.
 fn fence(input: &str) -> (i32, String, String) {
     let mut command = hafen_testing::test_process(module_path!(), "agent_process");
     command.env(CALL_VARIABLE, "-");
@@ -195,7 +196,7 @@ fn what_is_wrong_is_said() {
 fn the_metadata_names_all_actions() {
     let (status, output, _) = fence("action=metadata\n");
     assert_eq!(status, 0);
-    // The test harness speaks first.
+    // Skip the test harness's own output.
     let begin = output.find("<?xml").expect("XML");
     let metadata = hafen_cib::metadata::AgentMetadata::parse(&output[begin..]).expect("sound metadata");
     for action in ["on", "off", "reboot", "status", "monitor", "list", "metadata"] {

@@ -1,7 +1,7 @@
-//! `ocf:hafen:qemu` with real guests: QEMU under emulation, hosts are folders of states, all on one machine.
+//! Tests of `ocf:hafen:qemu` with real VMs under emulation. Each host is only a state folder on the local machine.
 //!
-//! Needs `qemu-system-x86_64` and the guest of `guest/build.sh` (built on the first run, or found where
-//! `HAFEN_GUEST_DIR` says).
+//! Needs `qemu-system-x86_64` and the guest image of `guest/build.sh`, which is built on the first run or taken from
+//! `HAFEN_GUEST_DIR`.
 
 mod bench;
 mod lifecycle;

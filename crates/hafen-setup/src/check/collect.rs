@@ -1,4 +1,4 @@
-//! Gathering what is judged: this host, its daemon, and all other hosts at the same time.
+//! Collects the input of `hafen check` from this host, its daemon, and all other hosts in parallel.
 
 use std::sync::{Arc, mpsc};
 use std::thread;
@@ -19,20 +19,21 @@ use crate::request::{PeerReply, PeerRequest, Target};
 use crate::timing::LinkMeasure;
 use crate::{SetupError, clock};
 
-/// How long a host may take for its facts.
+/// Timeout for a host to report its facts.
 const FACTS_TIMEOUT: Duration = Duration::from_secs(15);
-/// How long a host may take to measure its links.
+/// Timeout for a host to measure its links.
 const MEASURE_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long the daemon may take for anything but fencing.
+/// Timeout of requests to the daemon, except for the fence drill.
 const DAEMON_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long fence devices may take, all together.
+/// Timeout of the fence drill, for all devices together.
 const DRILL_TIMEOUT: Duration = Duration::from_secs(120);
-/// How long all other hosts together may take.
+/// Timeout for all other hosts together.
 const TOTAL_TIMEOUT: Duration = Duration::from_secs(90);
-/// Echoes over each link: enough to see that it works.
+/// Number of echo requests on each link: enough to show that it works.
 const ECHOES: u32 = 3;
 
-/// Gathers everything. `tell` hears what takes long. With `drill`, the fence devices are asked too.
+/// Collects everything that the checks need. `tell` receives progress messages for slow steps. With `drill`, the fence devices
+/// are queried too.
 pub fn collect(host: &Host, drill: bool, tell: &mut dyn FnMut(&str)) -> Situation {
     let mut situation = Situation {
         own: host.name.clone(),
@@ -72,7 +73,7 @@ pub fn collect(host: &Host, drill: bool, tell: &mut dyn FnMut(&str)) -> Situatio
     }
     daemon(host, drill, &mut situation, tell);
     nodes.retain(|node| !matches!(situation.others.get(&node.name), Some(Answer::Silent { .. })));
-    // Without the cluster's certificates nobody can be asked, and that is told already.
+    // This fails without the cluster's certificates, which has been reported already.
     situation.machines = Survey::take(host, &nodes, situation.cib.as_ref()).unwrap_or_default();
     situation.site = situation.cib.as_ref().and_then(|cib| site(host, cib));
     situation
@@ -87,7 +88,7 @@ fn site(host: &Host, cib: &Cib) -> Option<Findings> {
     }))
 }
 
-/// An error as what and mend.
+/// Splits an error into its message and its hint.
 fn fault(error: &SetupError) -> (String, String) {
     match error {
         SetupError::Refused { what, mend, .. } => (what.clone(), mend.clone()),
@@ -111,7 +112,7 @@ fn ask_all(host: &Host, conf: &CorosyncConf, others: Vec<NodeEntry>, situation: 
     for node in &others {
         let (sender, host, conf) = (sender.clone(), host.clone(), conf.clone());
         let (node, credentials) = (node.clone(), Arc::clone(&credentials));
-        // A thread that hangs in a system call ends with the program.
+        // Not joined: a thread that hangs in a system call ends with the process.
         thread::spawn(move || {
             let asked = ask(&host, &conf, &node, &credentials);
             let _ = sender.send((node.name, asked));
@@ -135,7 +136,7 @@ fn ask_all(host: &Host, conf: &CorosyncConf, others: Vec<NodeEntry>, situation: 
         .sort_by(|left, right| (&left.from, &left.to, left.link).cmp(&(&right.from, &right.to, right.link)));
 }
 
-/// Asks one host over every link, and has it measure its own ways to all others.
+/// Contacts one host over every link, fetches its facts, and has it measure its links to all other hosts.
 fn ask(
     host: &Host,
     conf: &CorosyncConf,
@@ -167,7 +168,7 @@ fn ask(
         let none =
             SetupError::state(format!("{} has no address in the nodelist", node.name), "Mend corosync.conf");
         let (what, mend) = fault(&first_error.unwrap_or(none));
-        // That it does not answer is said once; its links are no further news.
+        // Report an unreachable host once, not again for each link.
         return (Answer::Silent { what, mend }, Vec::new());
     };
     let answer = ask_facts(&mut client);
@@ -205,7 +206,7 @@ fn measure(from: &str, target: &Target, took_us: u64, failure: Option<String>) -
 }
 
 fn ask_facts(client: &mut PeerClient) -> Answer {
-    // The clock first: facts take their time.
+    // Read the clock with a separate request first, since gathering facts is slow.
     let before = clock::wall_ms();
     let hello = client.ask(&PeerRequest::Hello, FACTS_TIMEOUT);
     let after = clock::wall_ms();
@@ -226,7 +227,7 @@ fn ask_facts(client: &mut PeerClient) -> Answer {
     }
 }
 
-/// Asks this host's own daemon for the configuration, and for what the fence devices say.
+/// Fetches the status, configuration and fencing history from the local daemon. With `drill`, also queries the fence devices.
 fn daemon(host: &Host, drill: bool, situation: &mut Situation, tell: &mut dyn FnMut(&str)) {
     let mut view = DaemonView::default();
     let socket = host.paths.daemon_socket();

@@ -1,4 +1,4 @@
-//! What a host tells about itself for `hafen check`.
+//! The facts that a host reports about itself for `hafen check`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -14,84 +14,79 @@ use crate::disk::sha256_hex;
 use crate::host::Host;
 use crate::{renewal, ring_check};
 
-/// How long name service may take for all names together.
+/// Timeout for resolving all names together.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(3);
-/// Network interfaces that are told of, at most.
+/// Limit of reported network interfaces.
 const INTERFACES_MAXIMUM: usize = 128;
-/// Paths to storage that are told of, at most.
+/// Limit of reported storage paths of each kind.
 const STORAGE_PATHS_MAXIMUM: usize = 64;
 
-/// A network interface.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct InterfaceFacts {
-    /// `eth0`
+    /// For example `eth0`.
     pub name: String,
-    /// The largest packet, in bytes.
     pub mtu: u32,
-    /// The hardware below it (a PCI function without its last digit, so that two ports of a card are one).
+    /// The underlying devices. PCI addresses omit the function number, so that two ports of a card count as one device.
     pub hardware: Vec<String>,
-    /// The interfaces below a bond or bridge.
+    /// The member interfaces of a bond or bridge.
     pub ports: Vec<String>,
 }
 
-/// A link of Corosync to another host, as this host sees it.
+/// State of a Corosync link to another host, as this host sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LinkState {
-    /// The link's number.
     pub link: u8,
-    /// The other host's number.
+    /// Node ID of the other host.
     pub to: u32,
     /// Whether packets go both ways.
     pub connected: bool,
 }
 
-/// The watchdog of a host.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct WatchdogFacts {
-    /// The device or socket that the daemon is to hold; none where none is configured.
+    /// The device or socket configured for the daemon, if any.
     pub configured: Option<String>,
-    /// Whether it is there.
+    /// Whether the configured device or socket exists.
     pub present: bool,
-    /// A device that is there although none is configured.
+    /// A default watchdog device that exists, whether or not it is configured.
     pub available: Option<String>,
-    /// Whether the configured device cannot be stopped once it runs.
+    /// Whether the configured device cannot be disarmed once it is active.
     pub nowayout: bool,
-    /// The timeout with which the configured device runs, in seconds; nothing while it does not run.
+    /// Timeout of the configured device in seconds. `None` while it is not active.
     pub timeout_s: Option<u64>,
 }
 
-/// Facts for the check. Fields that are added have defaults.
+/// One host's facts for `hafen check`. New fields must have defaults.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct CheckFacts {
-    /// The addresses of the names of the hosts (of its nodelist, and its own); an empty list does not resolve.
+    /// Resolved addresses of the names in the node list, and of the host's own name. An empty list means that the name does not
+    /// resolve.
     pub names: BTreeMap<String, Vec<IpAddr>>,
-    /// The SHA-256 of its corosync.conf.
+    /// SHA-256 of corosync.conf.
     pub corosync_conf: Option<String>,
-    /// The version of the configuration with which its Corosync runs.
+    /// The `config_version` that the running Corosync has loaded.
     pub running_config_version: Option<u64>,
-    /// Its version of Corosync.
+    /// Version of Corosync.
     pub corosync: Option<String>,
-    /// Its network interfaces.
     pub interfaces: Vec<InterfaceFacts>,
-    /// Its Corosync's links.
+    /// State of Corosync's links.
     pub links: Vec<LinkState>,
-    /// Its watchdog.
     pub watchdog: WatchdogFacts,
-    /// Its paths to shared storage by target: iSCSI sessions and Fibre Channel ports.
+    /// Number of paths to shared storage by target: iSCSI sessions and Fibre Channel ports.
     pub storage: BTreeMap<String, u32>,
-    /// Whether a renewal of the certificates is not complete.
+    /// Whether a renewal of the certificates is incomplete.
     pub renewal_under_way: bool,
-    /// Whether a renewal of Corosync's key is not complete.
+    /// Whether a renewal of Corosync's key is incomplete.
     pub key_renewal_under_way: bool,
-    /// Why its Corosync is kept from starting.
+    /// The reason, if the ring check keeps Corosync from starting.
     pub kept_out: Option<String>,
 }
 
 impl CheckFacts {
-    /// Gathers the facts of this host. What cannot be found out is left empty.
+    /// Gathers this host's facts. Those that cannot be determined stay empty.
     pub fn gather(host: &Host) -> Self {
         let text = host.corosync_text().ok().flatten();
         let conf = host.corosync_conf().ok();
@@ -116,18 +111,17 @@ impl CheckFacts {
         }
     }
 
-    /// The links of this host's Corosync; none while it does not answer.
+    /// Returns the links of the local Corosync, or an empty list if it does not respond.
     pub(crate) fn links(host: &Host) -> Vec<LinkState> {
         host.services.ask("corosync-cfgtool", &["-s"]).map(|said| links(&said.text)).unwrap_or_default()
     }
 
-    /// The interface of that name.
     pub fn interface(&self, name: &str) -> Option<&InterfaceFacts> {
         self.interfaces.iter().find(|interface| interface.name == name)
     }
 }
 
-/// Looks names up, all at once. Who has no answer in time does not resolve; the thread that waits for it ends by itself.
+/// Resolves names in parallel. A name without a reply in time counts as unresolved, and its thread is left to finish by itself.
 fn resolve(names: Vec<String>, timeout: Duration) -> BTreeMap<String, Vec<IpAddr>> {
     let (sender, receiver) = mpsc::channel();
     let mut found: BTreeMap<String, Vec<IpAddr>> =
@@ -153,7 +147,7 @@ fn resolve(names: Vec<String>, timeout: Duration) -> BTreeMap<String, Vec<IpAddr
     found
 }
 
-/// The links in the output of `corosync-cfgtool -s`.
+/// Parses the output of `corosync-cfgtool -s`.
 pub(super) fn links(text: &str) -> Vec<LinkState> {
     let mut link = 0;
     let mut found = Vec::new();
@@ -204,7 +198,7 @@ fn interfaces(folder: &Path) -> Vec<InterfaceFacts> {
     names.map(interface).collect()
 }
 
-/// A PCI address without its function: `0000:03:00` of `0000:03:00.1`.
+/// Strips the function from a PCI address: `0000:03:00.1` becomes `0000:03:00`.
 fn card(device: &str) -> String {
     match device.split_once('.') {
         Some((card, function)) if function.len() == 1 && card.contains(':') => card.to_owned(),
@@ -219,7 +213,7 @@ fn watchdog(host: &Host) -> WatchdogFacts {
         let watchdog = config.get("watchdog")?;
         ["device", "socket"].iter().find_map(|key| watchdog.get(key)?.as_str()).map(str::to_owned)
     });
-    // Looking must not open it: that would start it.
+    // Do not open the device: that would arm it.
     let present = named.as_ref().is_some_and(|path| fs::metadata(host.paths.at(path)).is_ok());
     let available = ["/dev/watchdog", "/dev/watchdog0"]
         .iter()
@@ -231,10 +225,10 @@ fn watchdog(host: &Host) -> WatchdogFacts {
     WatchdogFacts { configured: named, present, available, nowayout, timeout_s }
 }
 
-/// Whether a device cannot be stopped, and its timeout in seconds if it runs, as the kernel tells without opening it.
+/// Returns a device's `nowayout` flag, and its timeout in seconds if it is active. Reads sysfs, so the device is not opened.
 fn running_watchdog(class: &Path, device: &str) -> (bool, Option<u64>) {
     let name = device.rsplit('/').next().unwrap_or_default();
-    // The first one has two names.
+    // `/dev/watchdog` is an alias of `/dev/watchdog0`.
     let own = class.join(if name == "watchdog" { "watchdog0" } else { name });
     let says = |file: &str| read_trimmed(&own.join(file));
     let runs = says("state").as_deref() == Some("active");
@@ -242,7 +236,7 @@ fn running_watchdog(class: &Path, device: &str) -> (bool, Option<u64>) {
     (says("nowayout").as_deref() == Some("1"), timeout_s)
 }
 
-/// How many paths lead to each target of shared storage.
+/// Counts the paths to each shared storage target.
 fn storage(class: &Path) -> BTreeMap<String, u32> {
     let mut paths: BTreeMap<String, u32> = BTreeMap::new();
     let mut count = |target: String| *paths.entry(target).or_default() += 1;

@@ -1,4 +1,4 @@
-//! Judging fencing: configured for every host, allowed where it must be, answering.
+//! Checks of fencing: devices are configured for every host, may run where they are needed, and respond.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use hafen_protocol::client::FenceCheck;
 use super::{DaemonView, Level, Lines, Situation, Topic};
 use crate::corosync_conf::CorosyncConf;
 
-/// Agents whose success proves nothing.
+/// Fence agents whose success does not prove that the host is off.
 const NO_PROOF: [&str; 4] = ["ssh", "external/ssh", "null", "external/null"];
 
 pub(super) fn judge(situation: &Situation, lines: &mut Lines) {
@@ -29,7 +29,7 @@ pub(super) fn judge(situation: &Situation, lines: &mut Lines) {
     }
     let devices: Vec<FencingDevice<'_>> =
         cib.fencing_devices().filter(|device| device.is_enabled() && !device.is_watchdog()).collect();
-    // Remote nodes are not fenced: nothing is run on them.
+    // Only full cluster members are checked here, not remote nodes.
     let members = cib.configured_nodes().filter(|node| node.node_type() == "member");
     let hosts: Vec<String> = members.map(|node| node.uname().to_owned()).collect();
     for device in &devices {
@@ -68,14 +68,14 @@ pub(super) fn judge(situation: &Situation, lines: &mut Lines) {
         }
         _ => {}
     }
-    // Whether the devices are there for all hosts is told as protection.
+    // Hosts without a device are reported under `Topic::Protection`. Do not call fencing fine after an error there.
     if lines.0.iter().all(|line| line.topic != Topic::Protection || line.level < Level::Error) {
         let text = format!("devices: {}{tried}, hosts: {}", devices.len(), hosts.len());
         lines.ok_unless_told(Topic::Fencing, text);
     }
 }
 
-/// A host is better off with two devices that do not fail together.
+/// Advises a second, independent device for hosts that have only one, and warns of devices that prove nothing.
 fn covered(cib: &Cib, devices: &[FencingDevice<'_>], hosts: &[String], lines: &mut Lines) {
     let mut alone: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for host in hosts {
@@ -108,7 +108,7 @@ fn covered(cib: &Cib, devices: &[FencingDevice<'_>], hosts: &[String], lines: &m
     }
 }
 
-/// What the checks of the configuration say about devices.
+/// Reports the findings of the configuration checks that concern fence devices.
 fn rules(cib: &Cib, devices: &[FencingDevice<'_>], has_quorum_device: bool, lines: &mut Lines) {
     let (race, watchdog) = (checks::check_fence_race(cib), checks::check_watchdog(cib, 0));
     for finding in checks::check(cib) {
@@ -116,7 +116,8 @@ fn rules(cib: &Cib, devices: &[FencingDevice<'_>], has_quorum_device: bool, line
             finding.id == device.id() || finding.problem.contains(&format!("`{}`", device.id()))
         };
         let lacks_delay = race.as_ref() == Some(&finding);
-        // With a quorum device more time is needed (see the watchdogs), and two hosts do not fence each other.
+        // With a quorum device, the watchdog needs a longer timeout (see `hosts::watchdogs`), and two hosts do not fence each
+        // other.
         let applies = !has_quorum_device && (watchdog.as_ref() == Some(&finding) || lacks_delay);
         let is_told = lines.0.iter().any(|line| line.what == finding.problem);
         if is_told || !devices.iter().any(about) && !applies {
@@ -130,7 +131,7 @@ fn rules(cib: &Cib, devices: &[FencingDevice<'_>], has_quorum_device: bool, line
     }
 }
 
-/// How to let the first of two hosts win when both fence. The delay names that host, since one device may fence both.
+/// Returns a hint that lets the first of two hosts win a fence race. The delay names that host, since one device may fence both.
 fn delay_advice(cib: &Cib, devices: &[FencingDevice<'_>]) -> Option<String> {
     let first = cib.configured_nodes().find(|node| node.node_type() == "member")?.uname();
     let own = devices.iter().filter(|device| device.may_target(first));

@@ -1,4 +1,4 @@
-//! Judging hosts: who answers, names, clocks, versions, corosync.conf, watchdogs.
+//! Checks of the hosts: reachability, names, clocks, versions, corosync.conf, watchdogs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -11,9 +11,9 @@ use crate::corosync_conf::CorosyncConf;
 use crate::facts::Facts;
 use crate::ring_check;
 
-/// A difference of clocks that makes events hard to read, in milliseconds.
+/// Clock skew that makes events hard to compare, in milliseconds.
 const CLOCK_WARNING_MS: u64 = 1_000;
-/// A difference of clocks that makes certificates and dates in rules wrong, in milliseconds.
+/// Clock skew that breaks certificates and date rules, in milliseconds.
 const CLOCK_ERROR_MS: u64 = 60_000;
 const TIME_SERVICE: &str = "Run a time service on all hosts: chrony or systemd-timesyncd";
 
@@ -72,7 +72,7 @@ fn answers(situation: &Situation, lines: &mut Lines) {
     }
 }
 
-/// `1 host answers`, `all 3 hosts answer`.
+/// Formats a count: `1 host answers`, `all 3 hosts answer`.
 fn counted(count: usize, one: &str, many: &str) -> String {
     if count == 1 { format!("1 {one}") } else { format!("all {count} {many}") }
 }
@@ -114,7 +114,8 @@ fn names(situation: &Situation, lines: &mut Lines) {
     lines.ok_unless_told(Topic::Names, counted(known, "host resolves all names", "hosts resolve all names"));
 }
 
-/// An address that the host of that name does not have, as far as that is known.
+/// Returns one of `addresses` that does not belong to the host `name`. Returns `None` if all do, or if that host's facts are
+/// missing.
 fn strange(
     name: &str,
     addresses: &[IpAddr],
@@ -228,7 +229,7 @@ fn files(situation: &Situation, conf: &CorosyncConf, lines: &mut Lines) {
     );
 }
 
-/// A device that runs with a longer timeout than the others wait: nothing is started on its host.
+/// Reports a watchdog whose timeout is longer than the other hosts wait. Nothing starts on its host.
 fn too_slow(situation: &Situation, at: &str, path: &str, timeout_s: Option<u64>, lines: &mut Lines) {
     let (Some(cib), Some(timeout_s)) = (&situation.cib, timeout_s) else { return };
     let assumed_ms = u64::try_from(cib.property_timeout_ms("stonith-watchdog-timeout")).unwrap_or(u64::MAX);

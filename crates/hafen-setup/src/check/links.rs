@@ -1,4 +1,4 @@
-//! Judging the network: ports both ways on every link, the size of packets, and links that share something.
+//! Checks of the network: ports in both directions on every link, MTUs, and links that share an interface, a network or a card.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -9,7 +9,7 @@ use crate::corosync_conf::{CorosyncConf, Transport};
 use crate::facts::Facts;
 use crate::host::Host;
 
-/// Corosync's port for its first link, unless its configuration says otherwise.
+/// Corosync's default port for its first link.
 const COROSYNC_PORT: u16 = 5405;
 
 pub(super) fn judge(situation: &Situation, lines: &mut Lines) {
@@ -24,7 +24,7 @@ pub(super) fn judge(situation: &Situation, lines: &mut Lines) {
     storage(situation, lines);
 }
 
-/// Before there is a cluster: how many networks a link could use.
+/// Checks how many networks are available for links, on a host that is not in a cluster yet.
 fn without_cluster(situation: &Situation, lines: &mut Lines) {
     let networks: BTreeSet<String> = situation.facts.addresses.iter().map(|one| one.range()).collect();
     match networks.len() {
@@ -46,7 +46,7 @@ fn without_cluster(situation: &Situation, lines: &mut Lines) {
     storage(situation, lines);
 }
 
-/// What is lost of this host's redundant links, a sentence for each link.
+/// Returns one message for each of this host's redundant links that is down.
 #[must_use]
 pub fn lost_links(host: &Host, states: &[LinkState]) -> Vec<String> {
     let nodes = host.corosync_conf().map(|conf| conf.nodes()).unwrap_or_default();
@@ -56,13 +56,13 @@ pub fn lost_links(host: &Host, states: &[LinkState]) -> Vec<String> {
     lost_of(states, &name)
 }
 
-/// This host's links to the others, as Corosync tells it.
+/// Returns this host's links to the others, as Corosync reports them.
 #[must_use]
 pub fn links(host: &Host) -> Vec<LinkState> {
     CheckFacts::links(host)
 }
 
-/// A host without any link is off, or cut off: that is told as such.
+/// Skips hosts without any working link. They are off or isolated, which is reported elsewhere.
 fn lost_of(states: &[LinkState], name: &dyn Fn(u32) -> String) -> Vec<String> {
     let mut lost: BTreeMap<u8, BTreeSet<String>> = BTreeMap::new();
     for state in states.iter().filter(|state| !state.connected) {
@@ -86,13 +86,13 @@ fn listed(words: &BTreeSet<String>) -> String {
 
 fn tcp(situation: &Situation, lines: &mut Lines) {
     let mut tried = 0;
-    // That a host does not answer at all is said once, and not for each way to it.
+    // An unreachable host is reported once, not for each path to it.
     let told = situation.measures.iter().filter(|measure| !is_silent(situation, &measure.to));
     let failed = told.filter(|measure| {
         tried += 1;
         measure.echoes == 0 || measure.failure.is_some()
     });
-    // The other way round is a line of its own: a firewall stands at one end.
+    // Report each direction separately, since a firewall sits at one end.
     for measure in failed {
         let why = measure.failure.clone().unwrap_or_else(|| "no answer".to_owned());
         lines.error(
@@ -119,7 +119,7 @@ fn udp(situation: &Situation, conf: &CorosyncConf, lines: &mut Lines) {
         node.map_or_else(|| format!("host {id}"), |node| node.name.clone())
     };
     let states = || situation.known().into_iter().flat_map(|facts| facts.check.links.iter());
-    // A host that Corosync sees on no link at all, and whose daemon is silent, is off: said once.
+    // A host with no connected link and an unreachable daemon is off, and is reported once elsewhere.
     let is_off = |id: u32| {
         let seen = states().any(|state| state.to == id && state.connected);
         !seen && is_silent(situation, &name(id))
@@ -175,7 +175,7 @@ fn udp_port(conf: &CorosyncConf, link: u8) -> u16 {
     named.unwrap_or(COROSYNC_PORT + u16::from(link))
 }
 
-/// The interface of a host on a link.
+/// Returns the interface that a host uses for a link.
 fn interface_of<'a>(conf: &CorosyncConf, facts: &'a Facts, link: u8) -> Option<&'a str> {
     let node = conf.node(&facts.name)?;
     let written = node.addresses.get(&link)?;

@@ -1,4 +1,4 @@
-//! libvirt and Xen: the migration channel, leases, and what could start a guest past the cluster.
+//! Checks of libvirt and Xen: the migration channel, leases, and anything that could start a VM outside the cluster's control.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,9 +10,9 @@ use super::{Level, Lines, Situation, Topic};
 use crate::migration::{LibvirtFacts, Survey};
 
 const SET_UP: &str = "Run `hafen vm setup`";
-/// A guest should not stand still for longer when the other host is lost in a hand-over.
+/// Longest acceptable keepalive timeout. A VM stays paused that long if the other host is lost during a hand-over.
 const KEEPALIVE_MAXIMUM_S: u64 = 20;
-/// How early an expiry is told.
+/// Days before a certificate expires at which the warning begins.
 const EXPIRY_NOTICE_DAYS: i64 = 30;
 
 pub(super) fn judge(situation: &Situation, lines: &mut Lines) {

@@ -1,6 +1,7 @@
-//! What stands between a cluster and its purpose: facts of all hosts, judged line by line, each with what mends it.
+//! `hafen check`: evaluates the facts of all hosts, and reports each problem with a hint for fixing it.
 //!
-//! [`collect()`] asks, [`judge`] is pure. Both work before there is a cluster, on one host, and with hosts that are down.
+//! [`collect()`] does the I/O, and [`judge`] is pure. Both work before a cluster exists, on a single host, and while hosts are
+//! down.
 
 mod collect;
 mod facts;
@@ -32,31 +33,30 @@ pub use collect::collect;
 pub use facts::{CheckFacts, InterfaceFacts, LinkState, WatchdogFacts};
 pub use links::{links, lost_links};
 
-/// How bad a line is.
+/// Severity of a finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Level {
-    /// As it should be.
     Ok,
-    /// Not known, or could be better.
+    /// Unknown, or could be better.
     Advice,
-    /// Works now, and will not when something else fails.
+    /// Works now, but not after another failure.
     Warning,
     /// Does not work.
     Error,
 }
 
-/// What a line is about.
+/// Subject of a finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Topic {
-    /// What protects the cluster against failures is switched on.
+    /// The protections against failures are enabled.
     Protection,
-    /// Whether there is a cluster, and its daemon.
+    /// A cluster exists, and its daemon responds.
     Cluster,
-    /// corosync.conf, the same everywhere.
+    /// corosync.conf is valid and identical on all hosts.
     Configuration,
-    /// Hosts that answer.
+    /// The hosts are reachable.
     Hosts,
     /// Names resolve.
     Names,
@@ -64,26 +64,25 @@ pub enum Topic {
     Clocks,
     /// Versions agree.
     Versions,
-    /// Ports are reachable, both ways, on every link.
+    /// Ports are reachable in both directions on every link.
     Ports,
-    /// The size of packets.
+    /// MTUs agree on each link.
     Mtu,
-    /// Fencing is configured and its devices answer.
+    /// Fencing is configured, and its devices respond.
     Fencing,
-    /// Watchdogs.
     Watchdog,
-    /// The arithmetic of votes.
+    /// Votes and quorum settings.
     Quorum,
-    /// What takes everything with it when it fails.
+    /// Single points of failure.
     SinglePoint,
     /// libvirt and Xen.
     Machines,
-    /// The hosts are as the site file says.
+    /// The hosts match the site file.
     Site,
 }
 
 impl Topic {
-    /// The word before the line.
+    /// The label printed before a finding.
     pub fn name(self) -> &'static str {
         match self {
             Self::Protection => "protect",
@@ -108,93 +107,88 @@ impl Topic {
 /// One finding.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Line {
-    /// What it is about.
     pub topic: Topic,
-    /// How bad it is.
     pub level: Level,
-    /// What was found and where, in a sentence without its full stop.
+    /// The problem and its location, as a sentence without a full stop.
     pub what: String,
-    /// What to do; empty where nothing is to be done.
+    /// Hint for fixing it. Empty if no action is needed.
     pub mend: String,
 }
 
-/// What another host said, or why it said nothing.
+/// Another host's reply, or the reason why there is none.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Answer {
-    /// Its facts.
     Facts {
-        /// As it told them.
         facts: Box<Facts>,
-        /// By how much its clock is ahead of ours, in milliseconds.
+        /// Offset of the host's clock from ours, in milliseconds. Positive if it is ahead.
         ahead_ms: i64,
-        /// How long it took to ask, in milliseconds: the offset is no better known than that.
+        /// Round-trip time in milliseconds, which is the uncertainty of the offset.
         took_ms: u64,
     },
-    /// What was wrong, and what to do.
+    /// The host could not be queried.
     Silent {
-        /// What was wrong.
+        /// The error message.
         what: String,
-        /// What to do.
+        /// Hint for fixing it.
         mend: String,
     },
 }
 
-/// What this host's own daemon says.
+/// The cluster's state as the local daemon reports it.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct DaemonView {
-    /// Why it says nothing.
+    /// The error, if the daemon could not be queried.
     pub silent: Option<String>,
-    /// Whether this part of the cluster has quorum.
+    /// Whether this partition has quorum.
     pub quorate: bool,
-    /// Its warnings.
     pub warnings: Vec<String>,
-    /// The resources that do not run because they failed.
+    /// Resources that are not running because they failed.
     pub failed: Vec<String>,
-    /// The hosts that are lost and not known to be off, each with what is told of it.
+    /// Hosts that are lost and not known to be off, each with the reason.
     pub unclean: Vec<(String, String)>,
-    /// The fence devices that failed when they were needed last.
+    /// Fence devices whose last fencing failed.
     pub failed_devices: Vec<FailedDevice>,
-    /// What the fence devices answered; why they were not asked.
+    /// Replies of the fence devices, or the error that prevented the drill. `None` if no drill was attempted.
     pub drill: Option<Result<Vec<FenceCheck>, String>>,
 }
 
-/// All that is judged.
+/// The input of [`judge`].
 #[derive(Debug, Clone, Default)]
 pub struct Situation {
     /// This host's name.
     pub own: String,
     /// This host's own facts.
     pub facts: Facts,
-    /// This host's corosync.conf, with what is wrong in it; none when there is none.
+    /// This host's corosync.conf, if it has a readable one.
     pub conf: Option<CorosyncConf>,
-    /// What is wrong in it.
+    /// Problems found in `conf`.
     pub conf_findings: Vec<Finding>,
-    /// Why corosync.conf or the certificates cannot be read: what, and what to do.
+    /// Errors from reading corosync.conf or parsing the CIB, each as message and hint.
     pub faults: Vec<(String, String)>,
     /// The other hosts, by name.
     pub others: BTreeMap<String, Answer>,
-    /// What was measured, from this host and from the others.
+    /// Link measurements, taken from this host and from the others.
     pub measures: Vec<LinkMeasure>,
     /// The TCP port of the daemons.
     pub peer_port: u16,
-    /// This host's daemon; none where there is no cluster.
+    /// State reported by the local daemon. `None` if there is no cluster.
     pub daemon: Option<DaemonView>,
     /// The configuration with its status.
     pub cib: Option<Cib>,
-    /// Whether a member has sent a corosync.conf that no longer lists this host.
+    /// Whether a member has sent a corosync.conf that omits this host.
     pub has_removal_notice: bool,
     /// The users and former hosts with access to the cluster.
     pub access: rights::Access,
-    /// What the hosts say about libvirt and Xen.
+    /// The hosts' facts about libvirt and Xen.
     pub machines: Survey,
-    /// How the hosts differ from the site file; none where there is none.
+    /// Differences between the hosts and the site file. `None` without a site file.
     pub site: Option<hafen_site::Findings>,
-    /// When all of it was asked for, in seconds since 1970.
+    /// Time of collection, in seconds since the Unix epoch.
     pub now: u64,
 }
 
 impl Situation {
-    /// The facts of all hosts that said something, this one's first.
+    /// Returns the facts of all hosts that replied, beginning with this host's.
     fn known(&self) -> Vec<&Facts> {
         let others = self.others.values().filter_map(|answer| match answer {
             Answer::Facts { facts, .. } => Some(&**facts),
@@ -203,7 +197,7 @@ impl Situation {
         std::iter::once(&self.facts).chain(others).collect()
     }
 
-    /// Whether the hosts that answer say that this one is none of theirs.
+    /// Whether this host was removed: it has a removal notice, or a host refuses it as unlisted and none accepts it.
     fn was_removed(&self) -> bool {
         let strange =
             |answer: &Answer| matches!(answer, Answer::Silent { what, .. } if what.contains(NOT_LISTED));
@@ -236,7 +230,7 @@ impl Lines {
         self.add(topic, Level::Error, what, mend);
     }
 
-    /// Says that a topic is as it should be, unless something else was said about it.
+    /// Adds an OK line for a topic, unless the topic has a warning or an error.
     fn ok_unless_told(&mut self, topic: Topic, what: impl Into<String>) {
         if self.0.iter().all(|line| line.topic != topic || line.level < Level::Warning) {
             self.ok(topic, what);
@@ -244,12 +238,12 @@ impl Lines {
     }
 }
 
-/// Judges a situation: at least one line for each topic that can be judged, by topic, the worst first.
+/// Runs all checks. Returns at least one line for each topic that can be checked, sorted by topic and then worst first.
 #[must_use]
 pub fn judge(situation: &Situation) -> Vec<Line> {
     let mut lines = Lines::default();
     if situation.was_removed() {
-        // All else follows from it.
+        // All other findings would be consequences of the removal.
         lines.error(Topic::Cluster, comeback::REMOVED, "");
         return lines.0;
     }
@@ -269,7 +263,7 @@ pub fn judge(situation: &Situation) -> Vec<Line> {
     lines
 }
 
-/// The worst level of some lines.
+/// Returns the worst level among `lines`.
 pub fn worst(lines: &[Line]) -> Level {
     lines.iter().map(|line| line.level).max().unwrap_or(Level::Ok)
 }
@@ -277,7 +271,7 @@ pub fn worst(lines: &[Line]) -> Level {
 fn site(situation: &Situation, lines: &mut Lines) {
     let Some(findings) = &situation.site else { return };
     for one in &findings.0 {
-        // The hosts tell lost cables and paths themselves.
+        // Skip duplicates: the daemons report failed cables and paths too.
         if lines.0.iter().all(|line| line.what != one.what) {
             lines.add(
                 Topic::Site,
@@ -292,7 +286,7 @@ fn site(situation: &Situation, lines: &mut Lines) {
     }
 }
 
-/// What should protect the cluster and does not.
+/// Reports protections that are disabled or missing.
 fn protected(situation: &Situation, lines: &mut Lines) {
     let Some(cib) = &situation.cib else { return };
     patterns::judge(cib, lines);
@@ -321,7 +315,7 @@ fn protected(situation: &Situation, lines: &mut Lines) {
     }
 }
 
-/// Resources whose failure the cluster does not notice: only a recurring monitor tells it.
+/// Returns the resources without a recurring monitor. The cluster does not notice when they fail.
 fn unwatched(cib: &Cib) -> Vec<String> {
     let is_watched = |resource: &Resource<'_>| {
         let operations = resource.operations();
@@ -373,7 +367,7 @@ fn cluster(situation: &Situation, lines: &mut Lines) {
         }
         _ => lines.ok(Topic::Cluster, format!("cluster {name}: the daemon answers, with quorum")),
     }
-    // Without quorum they are about that.
+    // Without quorum, the daemon's warnings are about the loss of quorum, which is reported above.
     for warning in situation.daemon.iter().filter(|daemon| daemon.quorate).flat_map(|daemon| &daemon.warnings)
     {
         lines.warning(Topic::Cluster, warning, "Fix this; `hafen status` shows it until then");

@@ -1,4 +1,4 @@
-//! Judging the arithmetic of votes.
+//! Checks of votes and quorum settings.
 
 use super::{Lines, Situation, Topic};
 use crate::corosync_conf::CorosyncConf;
@@ -11,7 +11,7 @@ pub(super) fn judge(situation: &Situation, lines: &mut Lines) {
     let two_node = conf.value("quorum", "two_node") == Some("1");
     match (hosts, device) {
         (0, _) => {}
-        // A daemon with quorum reports that itself.
+        // A daemon with quorum reports the missing vote itself.
         (_, true) if situation.facts.lacks_device_vote => {
             if !situation.daemon.as_ref().is_some_and(|daemon| daemon.quorate) {
                 lines.error(Topic::Quorum, NO_DEVICE_VOTE.0, NO_DEVICE_VOTE.1);

@@ -1,4 +1,4 @@
-//! Users, nodes and former hosts that can do more than an administrator may expect.
+//! Checks for users, remote nodes and former hosts with more access than an administrator may expect.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use hafen_sys::tickets::SERVER_USER;
 use super::{Lines, Topic, names};
 use crate::{Host, accounts};
 
-/// What this host knows of who has access.
+/// This host's information about access to the cluster.
 #[derive(Debug, Clone, Default)]
 pub struct Access {
     /// The members of `haclient`.
@@ -29,7 +29,7 @@ impl Access {
     }
 }
 
-/// The constraints that ban a VM or a resource with secrets from remote nodes, while it is still probed there.
+/// Returns the constraints that ban a VM, or a resource with secrets, from remote nodes but still let it be probed there.
 fn bans_with_probes(cib: &Cib) -> Vec<String> {
     let remotes: BTreeSet<&str> =
         cib.primitives().filter(|one| one.agent_type() == "remote").map(|one| one.id()).collect();

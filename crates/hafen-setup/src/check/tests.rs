@@ -1,4 +1,4 @@
-//! Situations, and the lines that they must lead to.
+//! Tests of the findings that given situations produce.
 
 use hafen_protocol::client::FenceCheck;
 
@@ -39,7 +39,7 @@ fn check(device: &str, succeeded: bool) -> FenceCheck {
     }
 }
 
-/// Three hosts, two links, one fence device: nothing wrong.
+/// A cluster without problems: three hosts, two links, one fence device.
 fn healthy() -> Situation {
     let answer = |name: &str, id| Answer::Facts { facts: Box::new(facts(name, id)), ahead_ms: 3, took_ms: 2 };
     let measure = |from: &str, to: &str, link| LinkMeasure {

@@ -1,18 +1,18 @@
-//! What is wrong in a corosync.conf that can be read.
+//! Validates a parsed corosync.conf.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use super::{CorosyncConf, Transport};
 
-/// Something wrong.
+/// A problem in corosync.conf.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// Whether Corosync cannot work with it; else it is only unwise.
+    /// Whether Corosync cannot work with it. Otherwise it is a warning.
     pub is_error: bool,
-    /// What is wrong and where, in a sentence.
+    /// The problem and its location, as a sentence.
     pub what: String,
-    /// What to do.
+    /// Hint for fixing it.
     pub mend: String,
 }
 
@@ -22,7 +22,7 @@ impl fmt::Display for Finding {
     }
 }
 
-/// Finds what is wrong.
+/// Returns all errors and warnings for a configuration.
 pub fn check(conf: &CorosyncConf) -> Vec<Finding> {
     let mut found = Findings(Vec::new());
     check_totem(conf, &mut found);

@@ -1,4 +1,4 @@
-//! corosync.conf: read, edited and written again, with everything that Hafen does not know left as it is.
+//! Parses, edits and writes corosync.conf. Settings that Hafen does not know are preserved.
 
 mod check;
 mod parse;
@@ -8,58 +8,51 @@ pub use check::{Finding, check};
 pub(crate) use views::LINKS_MAXIMUM;
 pub use views::{NodeEntry, Transport};
 
-/// The name of the folder-less file, for messages.
+/// The file's name without its directory, for messages.
 pub const FILE_NAME: &str = "corosync.conf";
 
-/// What stands in a section, in order.
+/// An entry of a section.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Item {
     /// A comment or an empty line, as written (without its indentation).
     Comment(String),
     /// `key: value`
-    Pair {
-        /// The key.
-        key: String,
-        /// Its value.
-        value: String,
-    },
+    Pair { key: String, value: String },
     /// `name { ... }`
     Section(Section),
 }
 
-/// A section; the file as a whole is one without a name.
+/// A section. The whole file is a section without a name.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Section {
     /// `totem`, `node`, ...
     pub name: String,
-    /// What is in it.
+    /// The entries, in the order of the file.
     pub items: Vec<Item>,
 }
 
 /// A whole corosync.conf.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct CorosyncConf {
-    /// What stands in the file.
+    /// The unnamed top-level section.
     pub root: Section,
 }
 
-/// Where a file cannot be understood.
+/// A syntax error in corosync.conf.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {detail}")]
 pub struct ParseError {
     /// Counted from 1.
     pub line: usize,
-    /// What is wrong.
     pub detail: String,
 }
 
 impl Section {
-    /// An empty section.
     pub fn new(name: &str) -> Self {
         Self { name: name.to_owned(), items: Vec::new() }
     }
 
-    /// The value of a key; where it stands twice the later one counts, as for Corosync.
+    /// Returns a key's value. If the key occurs twice, the later one wins, as in Corosync.
     pub fn get(&self, key: &str) -> Option<&str> {
         self.items.iter().rev().find_map(|item| match item {
             Item::Pair { key: own, value } if own == key => Some(value.as_str()),
@@ -67,7 +60,7 @@ impl Section {
         })
     }
 
-    /// Sets a key where it stands, or at the end of the section's pairs.
+    /// Updates the last occurrence of a key, or adds the key after the section's last pair.
     pub fn set(&mut self, key: &str, value: impl Into<String>) {
         let value = value.into();
         let mut places = self.items.iter_mut().filter_map(|item| match item {
@@ -83,7 +76,7 @@ impl Section {
         self.items.insert(end, Item::Pair { key: key.to_owned(), value });
     }
 
-    /// Removes a key wherever it stands.
+    /// Removes all occurrences of a key from this section.
     pub fn unset(&mut self, key: &str) {
         self.items.retain(|item| !matches!(item, Item::Pair { key: own, .. } if own == key));
     }
@@ -101,7 +94,6 @@ impl Section {
         })
     }
 
-    /// All sections of that name, to be changed.
     pub fn sections_mut<'a, 'n>(
         &'a mut self,
         name: &'n str,
@@ -112,7 +104,7 @@ impl Section {
         })
     }
 
-    /// The first section of that name; it is added at the end where there is none.
+    /// Returns the first section of that name, appending it if it is missing.
     pub fn section_mut(&mut self, name: &str) -> &mut Section {
         let place = |item: &Item| matches!(item, Item::Section(section) if section.name == name);
         let index = self.items.iter().position(place).unwrap_or_else(|| {
@@ -127,12 +119,12 @@ impl Section {
 }
 
 impl CorosyncConf {
-    /// The first section of that name at the top, to be changed; it is added where there is none.
+    /// Returns the first top-level section of that name, appending it if it is missing.
     pub fn top(&mut self, name: &str) -> &mut Section {
         self.root.section_mut(name)
     }
 
-    /// A value of a section at the top.
+    /// Returns a key's value in a top-level section. The last occurrence wins.
     pub fn value(&self, section: &str, key: &str) -> Option<&str> {
         self.root.sections(section).filter_map(|section| section.get(key)).last()
     }

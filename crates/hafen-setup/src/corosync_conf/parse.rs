@@ -1,13 +1,13 @@
-//! Text to a tree and back.
+//! Parses corosync.conf into a tree, and formats the tree as text.
 
 use std::fmt::{self, Write};
 use std::str::FromStr;
 
 use super::{CorosyncConf, Item, ParseError, Section};
 
-/// No file is nested deeper; Corosync's own have three levels.
+/// Limit of nesting. Corosync's own files have three levels.
 const DEPTH_MAXIMUM: usize = 8;
-/// No file has more lines: 32 hosts with 8 links take 500.
+/// Limit of lines. 32 hosts with 8 links need 500.
 const LINES_MAXIMUM: usize = 20_000;
 
 impl FromStr for CorosyncConf {
@@ -45,7 +45,7 @@ impl FromStr for CorosyncConf {
     }
 }
 
-/// A comment or a pair; none where a section begins or ends.
+/// Parses a comment or a pair. Returns `None` for a line that opens or closes a section.
 fn plain_item(line: &str) -> Result<Option<Item>, String> {
     if line.is_empty() || line.starts_with('#') {
         return Ok(Some(Item::Comment(line.to_owned())));

@@ -1,4 +1,4 @@
-//! What Hafen reads and changes in corosync.conf.
+//! Accessors for the settings that Hafen reads and changes in corosync.conf.
 
 use std::collections::BTreeMap;
 
@@ -8,25 +8,25 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use super::{CorosyncConf, Item, Section};
 
-/// How Corosync's packets travel.
+/// Corosync's `totem.transport`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Transport {
     /// Up to eight links, encrypted and authenticated.
     Knet,
-    /// Multicast on one link, in the clear.
+    /// Multicast on one link, unencrypted.
     Udp,
-    /// Unicast on one link, in the clear.
+    /// Unicast on one link, unencrypted.
     Udpu,
 }
 
 /// A host of the nodelist.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct NodeEntry {
-    /// Its number, not 0; 0 here means that none is written.
+    /// The `nodeid`, or 0 if it is missing.
     pub id: u32,
-    /// Its name (`uname -n`), empty where none is written.
+    /// The host's name (`uname -n`), or empty if it is missing.
     pub name: String,
-    /// Its address on each link, by the link's number.
+    /// Addresses by link number.
     #[serde(deserialize_with = "by_link_number")]
     pub addresses: BTreeMap<u8, String>,
 }
@@ -40,11 +40,11 @@ fn by_link_number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap
         .collect()
 }
 
-/// Corosync's limit with knet.
+/// Corosync's limit of links with knet.
 pub(crate) const LINKS_MAXIMUM: u8 = 8;
 
 impl CorosyncConf {
-    /// How packets travel; `Err` with the word that is none.
+    /// Returns the transport. The error holds the value if it is unknown.
     pub fn transport(&self) -> Result<Transport, String> {
         match self.value("totem", "transport") {
             None | Some("knet") => Ok(Transport::Knet),
@@ -54,17 +54,16 @@ impl CorosyncConf {
         }
     }
 
-    /// The cluster's name.
     pub fn cluster_name(&self) -> Option<&str> {
         self.value("totem", "cluster_name")
     }
 
-    /// The version of the file; 0 where none is written.
+    /// Returns `config_version`, or 0 if it is missing.
     pub fn config_version(&self) -> u64 {
         self.value("totem", "config_version").and_then(|text| text.parse().ok()).unwrap_or(0)
     }
 
-    /// Counts the version up by one.
+    /// Increments `config_version`.
     pub fn raise_config_version(&mut self) {
         let next = self.config_version() + 1;
         self.top("totem").set("config_version", next.to_string());
@@ -95,7 +94,7 @@ impl CorosyncConf {
         self.top("nodelist").items.push(Item::Section(section));
     }
 
-    /// Removes the host of that name. Whether there was one.
+    /// Removes the host of that name. Returns whether it was listed.
     pub fn remove_node(&mut self, name: &str) -> bool {
         let before = self.nodes().len();
         for list in self.root.sections_mut("nodelist") {
@@ -106,7 +105,7 @@ impl CorosyncConf {
         self.nodes().len() < before
     }
 
-    /// The links that hosts have addresses on.
+    /// Returns the numbers of the links on which any host has an address.
     pub fn links(&self) -> Vec<u8> {
         let mut links: Vec<u8> =
             self.nodes().iter().flat_map(|node| node.addresses.keys().copied()).collect();
@@ -115,19 +114,19 @@ impl CorosyncConf {
         links
     }
 
-    /// Whether a quorum device votes.
+    /// Whether a quorum device is configured.
     pub fn has_quorum_device(&self) -> bool {
         self.root.sections("quorum").any(|quorum| quorum.section("device").is_some())
     }
 
-    /// How long Corosync waits for its quorum device's vote when the ring changes, in milliseconds (`sync_timeout`; 30 s
-    /// unless it is written). None without a device.
+    /// Returns how long Corosync waits for the quorum device's vote after a ring change, in milliseconds (`sync_timeout`, by
+    /// default 30 s). `None` without a device.
     pub fn quorum_device_sync_timeout_ms(&self) -> Option<u64> {
         let device = self.root.sections("quorum").find_map(|quorum| quorum.section("device"))?;
         Some(device.get("sync_timeout").and_then(|text| text.parse().ok()).unwrap_or(SYNC_TIMEOUT_MS_DEFAULT))
     }
 
-    /// How many hosts have a vote: all but those that join and do not run yet.
+    /// Counts the hosts with a vote. A joining host has none until it runs.
     pub fn voting_hosts(&self) -> usize {
         let lists = self.root.sections("nodelist").collect::<Vec<_>>();
         let nodes = lists.iter().flat_map(|list| list.sections("node").collect::<Vec<_>>());
@@ -141,7 +140,7 @@ impl CorosyncConf {
         nodes.any(|node| node.get("name") == Some(name) && node.get("quorum_votes") == Some("0"))
     }
 
-    /// Gives a host its address on a link.
+    /// Sets a host's address on a link.
     pub fn set_address(&mut self, name: &str, link: u8, address: &str) {
         for list in self.root.sections_mut("nodelist") {
             for node in list.sections_mut("node").filter(|node| node.get("name") == Some(name)) {
@@ -150,7 +149,7 @@ impl CorosyncConf {
         }
     }
 
-    /// Takes the vote of a host, or gives it back.
+    /// Removes or restores a host's vote.
     pub fn set_vote(&mut self, name: &str, votes: bool) {
         for list in self.root.sections_mut("nodelist") {
             for node in list.sections_mut("node").filter(|node| node.get("name") == Some(name)) {
@@ -159,7 +158,7 @@ impl CorosyncConf {
         }
     }
 
-    /// Sets `two_node` as the number of hosts and a quorum device demand.
+    /// Sets `two_node` if there are exactly two voting hosts and no quorum device, and removes it otherwise.
     pub fn derive_two_node(&mut self) {
         let two = self.voting_hosts() == 2 && !self.has_quorum_device();
         let quorum = self.top("quorum");
@@ -170,7 +169,7 @@ impl CorosyncConf {
         }
     }
 
-    /// The number for a new host: above all others, so that nobody takes it for one that was there before.
+    /// Returns a node ID above all listed ones, so that a new host is not mistaken for an earlier one.
     pub fn next_id(&self) -> u32 {
         self.nodes().iter().map(|node| node.id).max().unwrap_or(0) + 1
     }

@@ -1,4 +1,4 @@
-//! corosync.conf on its way to all hosts: what Corosync would refuse there is found here.
+//! The extra steps of pushing corosync.conf: checking its addresses, raising its version and reloading Corosync.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,11 +12,11 @@ use crate::request::{PeerReply, PeerRequest};
 use crate::running::{self, Depth};
 use crate::{SetupError, change, disk, resolve};
 
-/// Looks whether every host has the addresses that corosync.conf gives it. The hosts with whose old address Corosync runs: it takes a
-/// new one only when it starts.
+/// Checks that every host has the addresses that corosync.conf assigns to it. Returns the hosts whose address differs from the
+/// one in the running Corosync, which applies a new address only at its start.
 ///
 /// # Errors
-/// When a host does not have its address, or cannot be asked whether it has its new one.
+/// If a host lacks its address, or has a new one and cannot be queried.
 pub(super) fn check_addresses(host: &Host) -> Result<BTreeSet<String>, SetupError> {
     let (credentials, mut others) = cluster(host)?;
     let off = running::off(host);
@@ -65,23 +65,23 @@ pub(super) fn check_addresses(host: &Host) -> Result<BTreeSet<String>, SetupErro
 fn has(own: &[InterfaceAddress], address: &str) -> Result<bool, SetupError> {
     let found = resolve(address, 0)?;
     let is_own = found.iter().any(|one| own.iter().any(|own| own.address == one.ip()));
-    // A host's own name often stands for a loopback address on that host.
+    // A host's own name often resolves to a loopback address on that host.
     let says_nothing =
         found.iter().all(|one| one.ip().is_loopback()) && !own.iter().any(|one| one.address.is_loopback());
     Ok(is_own || says_nothing)
 }
 
-/// Whether a Corosync runs with another file than this host has.
+/// Whether any host's Corosync runs with a configuration other than this host's file.
 pub(super) fn is_late(host: &Host, survey: &Survey) -> Result<bool, SetupError> {
-    // One that is broken is refused where it is to go to others.
+    // An invalid file is rejected later, if it is to be pushed.
     let Ok(conf) = host.corosync_conf() else { return Ok(false) };
     let (credentials, mut others) = cluster(host)?;
     others.retain(|node| survey.hosts.contains(&node.name));
     Ok(running::corosync_is_late(host, &credentials, &others, &conf))
 }
 
-/// Counts the version up where Corosync runs with this one or a later one: by it hosts that are off learn that they have an old
-/// file. Whether the file was changed.
+/// Raises `config_version` above the one that Corosync runs, unless it is higher already. Hosts that are off recognise their file
+/// as outdated by this version. Returns whether the file was changed.
 pub(super) fn raise_version(host: &Host) -> Result<bool, SetupError> {
     let Some(running) = host.services.running_config_version() else { return Ok(false) };
     let (mut conf, text) = (host.corosync_conf()?, host.corosync_text()?.unwrap_or_default());
@@ -95,14 +95,15 @@ pub(super) fn raise_version(host: &Host) -> Result<bool, SetupError> {
     Ok(true)
 }
 
-/// The text with another version, and all else as it was written.
+/// Replaces `config_version` in the text, and preserves everything else.
 fn with_version(text: &str, version: u64) -> Option<String> {
     let (before, rest) = text.split_once("config_version:")?;
     let (_, after) = rest.split_once('\n')?;
     Some(format!("{before}config_version: {version}\n{after}"))
 }
 
-/// Has Corosync take the file that is on all hosts now.
+/// Reloads Corosync after a push, and waits until it runs the new file on all hosts. Fails if an address has changed, since that
+/// needs a restart.
 pub(super) fn take(
     host: &Host,
     credentials: &Credentials,

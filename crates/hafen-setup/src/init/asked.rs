@@ -1,4 +1,4 @@
-//! Options of `hafen init` where there is something already: an interrupted run, or a cluster.
+//! Compares the options of `hafen init` with an interrupted run or an existing cluster.
 
 use super::{Options, Wanted, wanted};
 use crate::corosync_conf::CorosyncConf;
@@ -10,8 +10,8 @@ use crate::{SetupError, change, network, running, timing};
 
 const INITIAL_CIB: &str = "/etc/hafen/initial-cib.xml";
 
-/// Whether options ask for another cluster than the one that an earlier run was interrupted at. Without options, and where that one is
-/// in use, they do not.
+/// Whether the options describe a different cluster than the interrupted run did. False if no options are given, or if that
+/// cluster is already in use.
 pub(super) fn is_other(host: &Host, options: &Options, pending: &Pending) -> Result<bool, SetupError> {
     if *options == Options::default() {
         return Ok(false);
@@ -30,24 +30,24 @@ pub(super) fn is_other(host: &Host, options: &Options, pending: &Pending) -> Res
     Ok(wanted_conf.to_string() != conf || without_date(&wanted_cib) != without_date(&cib))
 }
 
-/// A CIB without the time at which it was written.
+/// Removes the `cib-last-written` timestamp from a CIB.
 fn without_date(cib: &str) -> String {
     let Some((before, rest)) = cib.split_once("cib-last-written=\"") else { return cib.to_owned() };
     let after = rest.split_once('"').map_or("", |(_, after)| after);
     format!("{before}{after}")
 }
 
-/// Takes back what an earlier run did. Nothing but that run knows of its cluster.
+/// Rolls back an interrupted run. That is safe because nothing else knows of its cluster.
 pub(super) fn drop_earlier(host: &Host, pending: Pending) -> Result<(), SetupError> {
     host.services.stop(Service::Hafen)?;
     host.services.stop(Service::Corosync)?;
     pending.roll_back()
 }
 
-/// What is asked for and is not so in the cluster that is there, each with the command for it.
+/// Returns a note for each option that the existing cluster does not reflect, with the command that applies it.
 pub(super) fn not_used(host: &Host, options: &Options, conf: &CorosyncConf) -> Vec<String> {
     let own = conf.node(&host.name).map(|node| node.addresses).unwrap_or_default();
-    // A resource may have brought more addresses to this host.
+    // Consider only the links' addresses: a resource may have added others to this host.
     let of_links: Vec<&InterfaceAddress> =
         host.addresses.iter().filter(|one| own.values().any(|own| *own == one.address.to_string())).collect();
     let is_link = |text: &String| of_links.iter().any(|link| network::means(text, link));

@@ -1,16 +1,18 @@
-//! What a new cluster says of all resources and operations, so that a failure elsewhere interrupts nothing on a healthy host.
+//! Resource and operation defaults of a new cluster. They keep a failure elsewhere from interrupting anything on a healthy host.
 
-/// `resource-stickiness`: without it, what runs on the healthy hosts is spread anew when a host is lost or comes back. 1 is
-/// enough for that, and any preference that somebody configures still counts more.
+/// The CIB's `rsc_defaults` and `op_defaults`.
 ///
-/// `timeout`: Pacemaker's 20 s are short for a host that has just taken over the machines of another one. A monitor that takes
-/// longer restarts its resource, and a stop that takes longer has the whole host fenced.
+/// `resource-stickiness`: without it, resources on healthy hosts are rebalanced when a host is lost or returns. 1 is enough to
+/// prevent that, and a configured preference still wins.
+///
+/// `timeout`: Pacemaker's 20 s are short for a host that has just taken over another one's VMs. A monitor that times out restarts
+/// its resource, and a stop that times out gets the whole host fenced.
 pub(super) const SECTIONS: &str = "<rsc_defaults><meta_attributes id=\"rsc-options\">\
     <nvpair id=\"rsc-options-resource-stickiness\" name=\"resource-stickiness\" value=\"1\"/></meta_attributes></rsc_defaults>\
     <op_defaults><meta_attributes id=\"op-options\">\
     <nvpair id=\"op-options-timeout\" name=\"timeout\" value=\"60s\"/></meta_attributes></op_defaults>";
 
-/// What `hafen init` says about it.
+/// The note that `hafen init` prints about these defaults.
 pub(super) const NOTE: &str = "resources stay where they run when another host fails (resource-stickiness=1), and an operation may \
                                take 60 s (timeout=60s) unless it says otherwise: 'hafen crm configure show' shows both";
 
@@ -30,10 +32,10 @@ mod tests {
     const RESOURCES: usize = 30;
     const NOW: u64 = 1_700_000_000;
 
-    /// Where each resource runs.
+    /// The host of each running resource.
     type Places = BTreeMap<String, String>;
 
-    /// What `hafen init` writes.
+    /// Returns the CIB that `hafen init` writes.
     fn written() -> String {
         let folder = tempfile::tempdir().expect("a folder");
         let paths = Paths::new(folder.path());
@@ -45,7 +47,7 @@ mod tests {
         cib.expect("a CIB")
     }
 
-    /// That configuration with three hosts, a fence device and 30 equal resources, while these hosts are there.
+    /// Extends that CIB to three hosts, a fence device and 30 equal resources. The hosts in `up` are online.
     fn cluster(written: &str, up: &[&str], places: &Places) -> Cib {
         let record = |id: &str, host: &str| {
             let (operation, rc) =
@@ -84,7 +86,7 @@ mod tests {
         (1..=RESOURCES).map(|number| format!("d{number}")).collect()
     }
 
-    /// What is stopped, and what is started where.
+    /// Returns the resources that the plan stops, and those that it starts, with their hosts.
     fn planned(cib: &Cib) -> (Vec<String>, Places) {
         let (mut stopped, mut started) = (Vec::new(), Places::new());
         for action in schedule(cib, NOW).actions {

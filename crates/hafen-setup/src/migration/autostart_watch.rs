@@ -1,4 +1,5 @@
-//! Keeps libvirt and xendomains from starting the cluster's VMs. A link or a definition can be made, or a VM added, at any time.
+//! Keeps libvirt and xendomains from starting the cluster's VMs. It checks periodically, because an autostart link, a definition
+//! or a VM can be added at any time.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -21,11 +22,11 @@ type Files = BTreeMap<PathBuf, Option<SystemTime>>;
 struct AutostartWatch(Option<(Files, Instant)>);
 
 impl AutostartWatch {
-    /// Turns autostart off where that is due. Returns notes for the log.
+    /// Turns autostart off where necessary. Returns notes for the log.
     fn look(&mut self, host: &Host) -> Result<Vec<String>, SetupError> {
         let paths = &host.paths;
         let has_libvirt = libvirtd::is_installed(paths);
-        // The settings of xendomains are not changed before the host was set up.
+        // Leave the settings of xendomains alone until the host has been set up.
         let has_xen = xendomains::is_installed(paths) && !xendomains::is_armed(host)?;
         let of_libvirt = guests::AUTOSTART
             .iter()
@@ -50,7 +51,7 @@ impl AutostartWatch {
         let vms = guests::of_cluster(host);
         let mut notes = if has_libvirt { guests::end_autostart(paths, &vms)? } else { Vec::new() };
         notes.extend(guests::end_definitions(paths, &vms)?);
-        // If the storage hangs, the first read does, and holds no lock.
+        // Read once without the lock, so that hung storage blocks here and not while the lock is held.
         if has_xen && !xen_autostart::of(paths, &vms)?.is_empty() {
             let _lock = here::lock(paths)?;
             notes.extend(xen_autostart::end(paths, &vms)?);
@@ -59,7 +60,7 @@ impl AutostartWatch {
     }
 }
 
-/// Runs for ever, in a thread of the daemon that does nothing else: a VM's file may be on storage that hangs.
+/// Runs for ever. It needs its own thread in the daemon, because a VM's file may be on storage that hangs.
 pub fn keep_autostart_off(paths: &Paths, tell: impl Fn(&str)) -> ! {
     let mut watch = AutostartWatch::default();
     loop {

@@ -1,8 +1,9 @@
 //! The certificates of libvirtd and QEMU.
 //!
-//! Each of the two has an authority of its own. QEMU's key is readable by its user, and must not open libvirtd, which is root.
-//! The authorities' keys are derived from the cluster's key and never stored. So all hosts have the same without sending them,
-//! and `hafen pki renew` replaces them. Ed25519 signs deterministically: the same input gives the same files.
+//! Each of the two has its own CA, because QEMU's key is readable by QEMU's user and must not give access to libvirtd, which runs
+//! as root. The CA keys are derived from the cluster's key and never stored. All hosts therefore have the same ones without
+//! exchanging them, and `hafen pki renew` replaces them. Ed25519 signatures are deterministic, so the same input gives the same
+//! files.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt, chown};
@@ -19,16 +20,17 @@ use crate::pki::{self, Authority, broken};
 use crate::roster::{self, Roster};
 use crate::{Host, Paths, SetupError, disk};
 
-/// The first line of our files, before the SHA-256 of the rest. A file that somebody edited is no longer ours.
+/// Start of the first line of our files, followed by the SHA-256 of the rest. An edited file does not count as ours.
 const HEADER: &str = "Written by Hafen ";
-/// Added to the name of somebody else's file that was put aside.
+/// Suffix for a foreign file that was moved aside.
 const KEPT_SUFFIX: &str = ".before-hafen";
-/// How far below the highest node id removed hosts are looked for. Ids from Pacemaker's clusters can be huge.
+/// Number of node IDs, counted down from the highest, that are searched for removed hosts. IDs from Pacemaker clusters can be
+/// huge.
 const REVOKED_MAXIMUM: u32 = 1024;
-/// What comes before the seed in an Ed25519 key as PKCS#8 (RFC 8410).
+/// The bytes before the seed in a PKCS#8 Ed25519 key (RFC 8410).
 const ED25519_PREFIX: [u8; 16] = [0x30, 0x2e, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, 0x70, 4, 0x22, 4, 0x20];
 
-/// Where a program looks for its files. Of two, the first is the server's and the second the client's.
+/// The paths of a program's TLS files. In each pair, the server's file comes first and the client's second.
 pub(super) struct Layout {
     program: &'static str,
     pub(super) authority: &'static str,
@@ -56,7 +58,8 @@ const QEMU: Layout = Layout {
     keys: ["/etc/pki/qemu/hafen/server-key.pem", "/etc/pki/qemu/hafen/client-key.pem"],
 };
 
-/// Without this file, the QEMU that receives a guest first searches for a prime. That takes a random time, and can look like a stalled migration.
+/// Diffie-Hellman parameters. Without them, the QEMU that receives a VM first searches for a prime. That takes an unpredictable
+/// time, and can resemble a stalled migration.
 const DH_PATH: &str = "/etc/pki/qemu/hafen/dh-params.pem";
 /// The group ffdhe2048 of RFC 7919.
 const DH_GROUP: &str = include_str!("ffdhe2048.pem");
@@ -66,19 +69,19 @@ fn all_paths() -> impl Iterator<Item = &'static str> {
     [LIBVIRT, QEMU].into_iter().flat_map(paths)
 }
 
-/// The PEM in a file of ours.
+/// Returns the PEM text of a file, if Hafen wrote it and it is unmodified.
 fn ours(paths: &Paths, path: &str) -> Option<String> {
     let text = disk::read_text_optional(&paths.at(path)).ok()??;
     let (digest, pem) = text.strip_prefix(HEADER)?.split_once('\n')?;
     (digest == disk::sha256_hex(pem.as_bytes())).then(|| pem.to_owned())
 }
 
-/// Whether this host has certificates of ours.
+/// Whether any of Hafen's certificate files is installed on this host.
 pub(super) fn are_installed(paths: &Paths) -> bool {
     all_paths().any(|path| ours(paths, path).is_some())
 }
 
-/// Files of somebody else that are where ours belong.
+/// Returns the foreign files that occupy the paths of ours.
 pub(super) fn foreign(paths: &Paths) -> Vec<&'static str> {
     all_paths()
         .filter(|path| paths.at(path).symlink_metadata().is_ok() && ours(paths, path).is_none())
@@ -89,7 +92,7 @@ fn kept(paths: &Paths, path: &str) -> PathBuf {
     paths.at(format!("{path}{KEPT_SUFFIX}"))
 }
 
-/// Renames the files of somebody else. Returns a note for each.
+/// Moves foreign files aside. Returns a note for each.
 pub(super) fn put_foreign_aside(paths: &Paths) -> Result<Vec<String>, SetupError> {
     let files = foreign(paths);
     if let Some(path) = files.iter().find(|path| kept(paths, path).exists()) {
@@ -102,7 +105,7 @@ pub(super) fn put_foreign_aside(paths: &Paths) -> Result<Vec<String>, SetupError
     files.into_iter().map(rename).collect()
 }
 
-/// Removes our files, and brings back those that they replaced.
+/// Removes our files, and restores those that they replaced.
 pub(super) fn remove(paths: &Paths) -> Result<(), SetupError> {
     for path in all_paths().chain([DH_PATH]) {
         if ours(paths, path).is_some() {
@@ -115,23 +118,23 @@ pub(super) fn remove(paths: &Paths) -> Result<(), SetupError> {
     Ok(())
 }
 
-/// Whether libvirtd has certificates once ours are removed.
+/// Whether libvirtd still has certificates once ours are removed.
 pub(super) fn has_others(paths: &Paths) -> bool {
     let path = LIBVIRT.certificates[0];
     kept(paths, path).exists() || foreign(paths).contains(&path)
 }
 
-/// A file as it should be.
+/// The desired state of a file.
 pub(super) struct Wanted {
     path: &'static str,
-    /// None if there should be no file.
+    /// The content. `None` if the file should not exist.
     pem: Option<String>,
-    /// For a key, the only user who may read it.
+    /// For a key, the UID of the only user who may read it.
     reader: Option<u32>,
 }
 
 impl Wanted {
-    /// Whether libvirtd must be restarted for it. QEMU reads its group for each migration.
+    /// Whether a change of this file needs a restart of libvirtd. QEMU reads the Diffie-Hellman parameters for each migration.
     pub(super) fn needs_restart(&self) -> bool {
         self.path != DH_PATH
     }
@@ -144,7 +147,7 @@ impl Wanted {
     pub(super) fn write(&self, paths: &Paths) -> Result<(), SetupError> {
         let path = paths.at(self.path);
         let Some(pem) = &self.pem else { return disk::remove(&path) };
-        // One by one: with a strict umask, QEMU's user could not enter the upper ones.
+        // Create each level explicitly: with a strict umask, QEMU's user could not enter the parents.
         for folder in path.ancestors().skip(1).collect::<Vec<&Path>>().into_iter().rev() {
             disk::create_folder(folder, 0o755)?;
         }
@@ -154,7 +157,7 @@ impl Wanted {
     }
 }
 
-/// The files that are missing or out of date. QEMU runs as `qemu_user`, or else as we do.
+/// Returns the files that are missing or out of date. QEMU's keys belong to `qemu_user`, or to our own user if that is `None`.
 pub(super) fn outdated(host: &Host, qemu_user: Option<u32>) -> Result<Vec<Wanted>, SetupError> {
     let node = host.corosync_conf()?.node(&host.name).ok_or_else(|| {
         SetupError::state(format!("{} is not in its own nodelist", host.name), "Correct corosync.conf")
@@ -166,7 +169,8 @@ pub(super) fn outdated(host: &Host, qemu_user: Option<u32>) -> Result<Vec<Wanted
     let mut files = Vec::new();
     for (layout, user) in [(LIBVIRT, own_user), (QEMU, qemu_user.unwrap_or(own_user))] {
         let (authority, issuer) = authority(secret.secret_der(), layout.program)?;
-        // A key is kept only with its certificate. So a renewal replaces it, and so does a host cloned from another.
+        // Keep a key only if it reproduces the installed certificate. It is thus replaced after a renewal, and on a host cloned
+        // from another.
         let old = ours(&host.paths, layout.keys[0]).and_then(|pem| KeyPair::from_pem(&pem).ok());
         let old = old
             .filter(|key| certificate(&node, key, &issuer).ok() == ours(&host.paths, layout.certificates[0]));
@@ -182,7 +186,7 @@ pub(super) fn outdated(host: &Host, qemu_user: Option<u32>) -> Result<Vec<Wanted
             reader: Some(user),
         }));
     }
-    // Somebody else's parameters do as well.
+    // Existing Diffie-Hellman parameters are kept, even foreign ones.
     files.extend((!host.paths.at(DH_PATH).exists()).then(|| Wanted {
         path: DH_PATH,
         pem: Some(DH_GROUP.to_owned()),
@@ -211,7 +215,7 @@ fn certificate(node: &NodeEntry, key: &KeyPair, issuer: &Issuer<'_, KeyPair>) ->
     params.subject_alt_names = names.filter_map(|name| pki::alternative(name)).collect();
     params.is_ca = IsCa::ExplicitNoCa;
     params.use_authority_key_identifier_extension = true;
-    // libvirt wants keyEncipherment even of elliptic keys.
+    // libvirt requires keyEncipherment even for elliptic-curve keys.
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature, KeyUsagePurpose::KeyEncipherment];
     params.extended_key_usages =
         vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
@@ -219,12 +223,12 @@ fn certificate(node: &NodeEntry, key: &KeyPair, issuer: &Issuer<'_, KeyPair>) ->
     Ok(params.signed_by(key, issuer).map_err(broken("sign the certificate for migration"))?.pem())
 }
 
-/// The node id is the serial number, so any host can revoke a certificate that it never saw. No id is given twice.
+/// The serial number is the node ID, so any host can revoke a certificate that it has never seen. IDs are never reused.
 fn serial(id: u32) -> SerialNumber {
     u64::from(id).into()
 }
 
-/// The list that revokes the certificates of removed hosts, if there are any.
+/// Returns a CRL for the certificates of removed hosts, or `None` if there are none.
 fn revocations(roster: &Roster, issuer: &Issuer<'_, KeyPair>) -> Result<Option<String>, SetupError> {
     let since = date_time_ymd(1970, 1, 1);
     let revoked = |id| RevokedCertParams {
@@ -249,7 +253,7 @@ fn revocations(roster: &Roster, issuer: &Issuer<'_, KeyPair>) -> Result<Option<S
     params.signed_by(issuer).and_then(|list| list.pem()).map(Some).map_err(broken("revoke certificates"))
 }
 
-/// When a certificate expires, in seconds since 1970.
+/// Returns a certificate's expiry time, in seconds since the Unix epoch.
 pub(super) fn expiry(path: &Path) -> Option<i64> {
     let der = pki::certificate(&disk::read(path).ok()?, "").ok()?;
     let (_, parsed) = x509_parser::parse_x509_certificate(&der).ok()?;

@@ -1,4 +1,4 @@
-//! Editing libvirt's configuration files in place. Each change is marked, so that it can be taken back.
+//! Edits libvirt's configuration files. Each change is marked, so that it can be reverted.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -6,9 +6,9 @@ use std::path::PathBuf;
 
 use crate::{Paths, SetupError, disk};
 
-/// The line above a setting of ours. systemd's environment files allow no comment behind a value.
+/// Marker line above each of our settings. systemd's environment files allow no comment after a value.
 const OURS: &str = "# Set by Hafen:";
-/// In front of each line of a setting that ours replaces.
+/// Prefix that comments out each line of a setting that ours replaces.
 const REPLACED: &str = "# Before Hafen: ";
 
 /// A file of `key = value` lines.
@@ -37,9 +37,9 @@ fn value<'a>(line: &'a str, key: &str) -> Option<&'a str> {
 }
 
 impl ConfFile {
-    /// A file that does not exist is empty.
+    /// Loads a file. A missing file counts as empty.
     pub(super) fn load(paths: &Paths, path: &str) -> Result<Self, SetupError> {
-        // A symbolic link stays one.
+        // Resolve symbolic links, so that saving does not replace the link.
         let path = fs::canonicalize(paths.at(path)).unwrap_or_else(|_| paths.at(path));
         let text = disk::read_text_optional(&path)?.unwrap_or_default();
         let lines: Vec<String> = text.lines().map(str::to_owned).collect();
@@ -59,12 +59,12 @@ impl ConfFile {
         self.lines.iter().position(|line| value(line, key).is_some())
     }
 
-    /// Where the mark of our setting is.
+    /// Returns the index of the marker above our setting of `key`.
     fn mark(&self, key: &str) -> Option<usize> {
         self.lines.windows(2).position(|pair| pair[0] == OURS && value(&pair[1], key).is_some())
     }
 
-    /// The value, unless it is ours.
+    /// Returns the value that the user set, ignoring ours.
     pub(super) fn users(&self, key: &str) -> Option<&str> {
         let ours = self.mark(key).map(|mark| mark + 1);
         self.lines
@@ -74,7 +74,7 @@ impl ConfFile {
             .find_map(|(_, line)| value(line, key))
     }
 
-    /// Makes a line like `listen_tls = 1` count. Returns the user's value that it replaces.
+    /// Applies a line such as `listen_tls = 1`. Returns the user's value that it replaces.
     pub(super) fn set(&mut self, line: &str) -> Option<String> {
         let key = line.split('=').next().unwrap_or_default().trim();
         let wanted = value(line, key);
@@ -109,7 +109,7 @@ impl ConfFile {
         }
     }
 
-    /// Takes all our changes back.
+    /// Reverts all our changes.
     pub(super) fn restore(&mut self) {
         let mut is_ours = false;
         for line in std::mem::take(&mut self.lines) {

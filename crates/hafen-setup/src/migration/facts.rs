@@ -1,4 +1,4 @@
-//! What a host tells about its libvirt and its Xen.
+//! The facts that a host reports about libvirt and Xen.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::{fs, thread};
@@ -10,11 +10,11 @@ use super::settings::{GUESTS, Settings};
 use super::{Guest, handshake, in_time, libvirtd, xen_autostart, xendomains};
 use crate::{Host, Paths, SetupError};
 
-/// Facts of one host. Fields that are added have defaults.
+/// Facts of one host. New fields must have defaults.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct VmFacts {
-    /// Its libvirt, if that is installed.
+    /// `None` if libvirt is not installed.
     pub libvirt: Option<LibvirtFacts>,
     /// The agents of the provider `hafen` that are installed.
     pub agents: Vec<String>,
@@ -22,15 +22,15 @@ pub struct VmFacts {
     pub autostart: Vec<String>,
     /// The resources whose files are missing or unusable.
     pub undefined: Vec<String>,
-    /// The resources of which libvirt has its own definition.
+    /// The resources for which libvirt has its own definition.
     pub defined_twice: Vec<String>,
-    /// The resources that are guests of libvirt's Xen driver.
+    /// The resources that are VMs of libvirt's Xen driver.
     pub libvirt_xen: Vec<String>,
     /// The resources that are PV guests, if this host's Xen cannot migrate those.
     pub immovable_pv: Vec<String>,
     /// Whether xendomains can save, restore, migrate or stop the cluster's VMs.
     pub xendomains_interferes: bool,
-    /// The resources of which xendomains has a saved image.
+    /// The resources for which xendomains has a saved image.
     pub saved_images: Vec<String>,
     /// The resources with a disk on a mount whose locks outlast a dead host.
     pub lasting_locks: Vec<String>,
@@ -40,21 +40,21 @@ pub struct VmFacts {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LibvirtFacts {
-    /// Whether libvirt and QEMU have certificates, ours or others.
+    /// Whether libvirt and QEMU have certificates, from Hafen or elsewhere.
     pub has_certificates: bool,
     /// The hosts to which the channel failed, with the reason.
     pub unreachable: BTreeMap<String, String>,
-    /// The certificate that expires first: when, in seconds since 1970, and its file.
+    /// The certificate that expires first: its expiry in seconds since the Unix epoch, and its path.
     pub expiry: Option<(i64, String)>,
     /// Whether libvirtd or QEMU accept clients without checking their certificates.
     pub accepts_anyone: bool,
     /// Whether libvirtd still runs with earlier settings.
     pub restart_due: bool,
-    /// The host's UUID.
+    /// The host UUID, in lower case and without hyphens.
     pub host_uuid: Option<String>,
-    /// How long libvirt waits for a silent host. None if it waits for ever.
+    /// libvirt's keepalive timeout in seconds. `None` if keepalive is off.
     pub keepalive_s: Option<u64>,
-    /// Whether libvirt-guests can start, save or stop the cluster's guests.
+    /// Whether libvirt-guests can start, save or stop the cluster's VMs.
     pub guests_service_interferes: bool,
     /// `lock_manager` of qemu.conf.
     pub lock_manager: Option<String>,
@@ -62,7 +62,8 @@ pub struct LibvirtFacts {
     pub has_lockd: bool,
     /// The folder for leases, if they are on.
     pub leases: Option<String>,
-    /// The guests that are older than virtlockd, which forgets its leases when it is killed.
+    /// The VMs that were started before the running virtlockd. They have no lease, because virtlockd loses its leases when it is
+    /// killed.
     pub without_lease: Vec<String>,
 }
 
@@ -160,7 +161,8 @@ fn host_uuid(paths: &Paths, settings: &Settings) -> Option<String> {
 }
 
 pub(super) fn older_than_virtlockd(paths: &Paths) -> Vec<String> {
-    /// The first guest starts virtlockd through its socket, up to so many hundredths of a second after itself.
+    /// Tolerance in hundredths of a second. The first VM activates virtlockd through its socket, so virtlockd starts slightly
+    /// after it.
     const START_TICKS: u64 = 200;
     let started = |pid: u32| Some(hafen_sys::process_status(pid).ok()?.start_time_ticks);
     let lockd = crate::surroundings::processes_named(paths, "virtlockd")
@@ -188,7 +190,7 @@ fn has_lockd(paths: &Paths) -> bool {
         && folders.any(|folder| folder.join("libvirt/lock-driver/lockd.so").exists())
 }
 
-/// Tries the channel to these hosts at the same time, on the first link as the agent does.
+/// Tests the migration channel to these hosts in parallel, on the first link as the agent does. Returns the errors by host.
 fn unreachable(host: &Host, targets: &[String]) -> Result<BTreeMap<String, String>, SetupError> {
     let nodes = host.corosync_conf()?.nodes().into_iter().filter(|node| targets.contains(&node.name));
     Ok(thread::scope(|scope| {

@@ -1,4 +1,4 @@
-//! The cluster's guests, and what their definitions on this host say.
+//! Reads the definitions of the cluster's VMs on this host, and removes libvirt's own autostart links and definitions for them.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -13,25 +13,25 @@ use serde::{Deserialize, Serialize};
 use crate::{Host, Paths, SetupError, disk, services};
 
 const DAEMON_TIMEOUT: Duration = Duration::from_secs(10);
-/// Linux follows no more links in a row.
+/// Limit of symbolic links in a chain, as in Linux.
 const LINKS_MAXIMUM: usize = 40;
-/// libvirt's drivers, each with its folder of links to the guests that it starts at boot.
+/// The URI of each libvirt driver, with its directory of autostart links.
 pub(super) const AUTOSTART: [(&str, &str); 2] =
     [("qemu:///system", "/etc/libvirt/qemu/autostart"), ("xen:///system", "/etc/libvirt/libxl/autostart")];
 
-/// The same with the folders of their own definitions.
+/// The URI of each libvirt driver, with its directory of persistent definitions.
 pub(super) const DEFINITIONS: [(&str, &str); 2] =
     [("qemu:///system", "/etc/libvirt/qemu"), ("xen:///system", "/etc/libvirt/libxl")];
 
-/// A guest of libvirt or xl that the cluster manages.
+/// A libvirt or xl VM that the cluster manages.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Guest {
     pub(super) id: String,
     file: String,
-    /// The definition that the cluster keeps, packed. It counts before the file.
+    /// The packed definition from the CIB. It takes precedence over `file`.
     stored: Option<String>,
     is_xl: bool,
-    /// The parameter `name`.
+    /// The resource's parameter `name`.
     #[serde(default)]
     name: Option<String>,
 }
@@ -64,7 +64,7 @@ impl Guest {
         Some(String::from_utf8_lossy(&bytes).into_owned())
     }
 
-    /// The paths of the disks that it writes.
+    /// Returns the paths of the disks that the VM uses exclusively.
     pub(super) fn disks(&self, paths: &Paths) -> Vec<String> {
         let guest = self.text(paths).and_then(|text| hafen_domain::Guest::parse(&text).ok());
         let written =
@@ -81,7 +81,7 @@ impl Guest {
             .filter(|name| !name.contains('/'))
     }
 
-    /// The name of its domain under Xen, which is also the name of its saved image.
+    /// Returns the VM's Xen domain name, which is also the name of its saved image.
     pub(super) fn xen_name(&self, paths: &Paths) -> Option<String> {
         if !self.is_xl {
             return self.name(paths);
@@ -91,7 +91,7 @@ impl Guest {
             .filter(|name| !name.contains('/'))
     }
 
-    /// Whether its resource names this file or link, also through other links.
+    /// Whether the VM's resource refers to this file or link, directly or through other links.
     pub(super) fn uses_file(&self, paths: &Paths, path: &Path) -> bool {
         let links = std::iter::successors(Some(paths.at(&self.file)), |link| {
             Some(link.parent()?.join(fs::read_link(link).ok()?))
@@ -100,7 +100,7 @@ impl Guest {
         links.take(LINKS_MAXIMUM).any(|link| identity(&link) == identity(path))
     }
 
-    /// Whether its file is missing or unusable here.
+    /// Whether the VM's definition is missing or unusable on this host.
     pub(super) fn lacks_definition(&self, paths: &Paths) -> bool {
         match self.is_xl {
             true => self.text(paths).is_none_or(|text| text.is_empty()),
@@ -108,13 +108,13 @@ impl Guest {
         }
     }
 
-    /// Whether libvirt has a definition of its own, from which `virsh start` would run it.
+    /// Whether libvirt has its own definition, from which `virsh start` would run the VM.
     pub(super) fn is_defined_twice(&self, paths: &Paths) -> bool {
         let files = |name| DEFINITIONS.map(|(_, folder)| format!("{folder}/{name}.xml"));
         self.name(paths).into_iter().flat_map(files).any(|file| paths.at(file).exists())
     }
 
-    /// The domain's name, its driver and the link by which libvirtd starts it at boot, if there is one.
+    /// Returns the domain name, the driver's URI and the autostart link, if libvirtd starts the VM at boot.
     pub(super) fn autostart(&self, paths: &Paths) -> Option<(String, &'static str, PathBuf)> {
         let name = self.name(paths)?;
         let links = AUTOSTART.map(|(uri, folder)| (uri, paths.at(format!("{folder}/{name}.xml"))));
@@ -122,12 +122,12 @@ impl Guest {
         Some((name, uri, link))
     }
 
-    /// Whether it is a guest of libvirt's Xen driver.
+    /// Whether the VM uses libvirt's Xen driver.
     pub(super) fn is_libvirt_xen(&self, paths: &Paths) -> bool {
         self.domain(paths).is_some_and(|domain| domain.root().attribute("type") == Some("xen"))
     }
 
-    /// Whether it is a paravirtualised Xen guest.
+    /// Whether the VM is a paravirtualised Xen guest.
     pub(super) fn is_pv(&self, paths: &Paths) -> bool {
         if self.is_xl {
             return self.text(paths).is_some_and(|text| XlConfig::parse(&text).is_pv());
@@ -139,17 +139,18 @@ impl Guest {
     }
 }
 
-/// The VMs in the configuration of this host's daemon. A host that joins has no daemon yet.
+/// Returns the VMs in the local daemon's configuration. The list is empty without a daemon, as on a joining host.
 pub(super) fn of_cluster(host: &Host) -> Vec<Guest> {
     let xml =
         Client::connect(&host.paths.daemon_socket(), DAEMON_TIMEOUT).and_then(|mut client| client.cib(false));
     xml.ok().and_then(|xml| Cib::parse(&xml).ok()).map(|cib| of(&cib)).unwrap_or_default()
 }
 
-/// Turns libvirt's autostart off for these guests. Returns a note for each that had it.
+/// Turns libvirt's autostart off for these VMs. Returns a note for each that had it.
 pub(super) fn end_autostart(paths: &Paths, guests: &[Guest]) -> Result<Vec<String>, SetupError> {
     let found: Vec<_> = guests.iter().filter_map(|guest| guest.autostart(paths)).collect();
-    // All links go first, since virsh can start libvirtd, which then reads them. A running libvirtd only has to show the change.
+    // Remove all links first: virsh can start libvirtd, which would then read them. The virsh calls only update what a running
+    // libvirtd shows.
     found.iter().try_for_each(|(_, _, link)| disk::remove(link))?;
     let end = |(name, uri, _): (String, &str, PathBuf)| {
         let arguments = ["-c", uri, "autostart", "--disable", "--domain", &name];
@@ -159,7 +160,8 @@ pub(super) fn end_autostart(paths: &Paths, guests: &[Guest]) -> Result<Vec<Strin
     Ok(found.into_iter().map(end).collect())
 }
 
-/// Whether a domain runs here that deletes its TPM's state when it ends without a definition. None that the cluster has started does.
+/// Whether a domain runs here that would delete its TPM state if it stopped without a definition. Domains started by the cluster
+/// never do.
 fn would_lose_tpm_state(paths: &Paths, name: &str) -> Result<bool, SetupError> {
     let status = disk::read_text_optional(&paths.at(format!("/run/libvirt/qemu/{name}.xml")))?;
     let domain = |text: &str| Some(Document::parse(text).ok()?.root().child("domain")?.to_xml_compact());
@@ -167,8 +169,8 @@ fn would_lose_tpm_state(paths: &Paths, name: &str) -> Result<bool, SetupError> {
         .is_some_and(|text| domain(&text).is_none_or(|xml| hafen_domain::keeping_tpm_state(&xml).is_some())))
 }
 
-/// Takes libvirt's own definitions of imported guests away, and keeps a copy. libvirt writes one again at each block job of a guest that
-/// was imported while it ran. Returns a note for each.
+/// Removes libvirt's own definitions of imported VMs, and keeps a backup. libvirt writes the definition again at each block job
+/// of a VM that was imported while running. Returns a note for each.
 pub(super) fn end_definitions(paths: &Paths, guests: &[Guest]) -> Result<Vec<String>, SetupError> {
     let uuid =
         |domain: &Document| Some(domain.root().child("uuid")?.text().trim().replace('-', "").to_lowercase());
@@ -188,7 +190,7 @@ pub(super) fn end_definitions(paths: &Paths, guests: &[Guest]) -> Result<Vec<Str
             let copy = if first.exists() { file.with_extension("xml.defined-again") } else { first };
             disk::write_whole(&copy, text.as_bytes(), 0o600)?;
             let keep: &[&str] = if uri.starts_with("qemu") { &["--keep-nvram", "--keep-tpm"] } else { &[] };
-            // It fails if libvirtd is away, or has only written the file.
+            // Ignore errors: this fails if libvirtd is not running, or has only written the file.
             let _ = services::output(
                 &paths.at("/usr/bin/virsh"),
                 &[&["-c", uri, "undefine", "--domain", &name], keep].concat(),

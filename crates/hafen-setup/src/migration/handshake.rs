@@ -1,4 +1,4 @@
-//! Trying the channel to another host's libvirtd, with the files that libvirt's own client uses.
+//! Tests the TLS channel to another host's libvirtd, with the files that libvirt's own client uses.
 
 use std::error::Error;
 use std::io::Read;
@@ -32,7 +32,7 @@ fn client(paths: &Paths) -> Result<ClientConfig, Box<dyn Error>> {
         .with_client_auth_cert(certificates(LIBVIRT.certificates[1])?, key)?)
 }
 
-/// Passes if the two hosts accept each other's certificates.
+/// Succeeds if the two hosts accept each other's certificates.
 pub(super) fn attempt(paths: &Paths, address: &str) -> Result<(), Box<dyn Error>> {
     use std::io::ErrorKind::{InvalidData, TimedOut, WouldBlock};
     let connection =
@@ -42,7 +42,7 @@ pub(super) fn attempt(paths: &Paths, address: &str) -> Result<(), Box<dyn Error>
         TcpStream::connect_timeout(&target, CONNECT_TIMEOUT).map_err(|error| format!("{target}: {error}"))?;
     socket.set_read_timeout(Some(ANSWER_TIMEOUT))?;
     socket.set_write_timeout(Some(ANSWER_TIMEOUT))?;
-    // libvirtd judges the client after the handshake. It sends one byte if it accepts it.
+    // libvirtd verifies the client after the handshake, and sends one byte if it accepts it.
     match StreamOwned::new(connection, socket).read_exact(&mut [0]) {
         Ok(()) => Ok(()),
         Err(error) if matches!(error.kind(), TimedOut | WouldBlock) => Err("libvirtd does not answer".into()),

@@ -1,4 +1,4 @@
-//! Setting libvirt up on this host, keeping it up to date, and taking it all back.
+//! Sets libvirt up on this host, keeps its certificates up to date, and reverts the setup.
 
 use std::fs::File;
 use std::thread;
@@ -10,12 +10,12 @@ use super::settings::Settings;
 use super::{Leases, Options, certificates, guests, in_time, leases, libvirtd, xendomains};
 use crate::{Host, Paths, SetupError};
 
-/// How often the daemon looks whether the certificates are up to date.
+/// Interval at which the daemon checks that the certificates are up to date.
 const FOLLOW_INTERVAL: Duration = Duration::from_secs(10);
-/// How long it waits after a failure.
+/// Delay before the daemon retries after a failure.
 const RETRY_INTERVAL: Duration = Duration::from_secs(300);
 
-/// What was done on a host.
+/// Result of the setup on one host.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Outcome {
@@ -27,11 +27,11 @@ pub struct Outcome {
     pub restarted: bool,
     /// The folder for leases, if they are on.
     pub leases: Option<String>,
-    /// What the user should know.
+    /// Messages for the user.
     pub notes: Vec<String>,
 }
 
-/// Not the lock of the host's set-up: a slow libvirtd must keep no host from joining.
+/// Acquires the lock for libvirt's setup. It is separate from the host's setup lock, so that a slow libvirtd cannot block a join.
 pub(super) fn lock(paths: &Paths) -> Result<File, SetupError> {
     hafen_sys::closed_folder(&paths.run_dir()).map_err(SetupError::system("create", paths.run_dir()))?;
     let path = paths.run_dir().join("libvirt-setup.lock");
@@ -43,7 +43,7 @@ pub(super) fn lock(paths: &Paths) -> Result<File, SetupError> {
 pub(super) fn set_up(host: &Host, options: &Options) -> Result<Outcome, SetupError> {
     let has_xendomains = xendomains::is_installed(&host.paths);
     let mut notes = Vec::new();
-    // First, so that it does not depend on libvirt's set-up.
+    // Handle xendomains first, so that it does not depend on the success of libvirt's setup.
     if has_xendomains {
         let _lock = lock(&host.paths)?;
         notes = xendomains::disarm(host)?;
@@ -66,7 +66,7 @@ fn set_up_libvirt(host: &Host, options: &Options) -> Result<Outcome, SetupError>
     let is_first = !before.needs_restart();
     let outcome = apply(host, options);
     if outcome.is_err() && is_first {
-        // libvirtd must work as it did before. The first error is the one to tell.
+        // Restore libvirtd's previous state, but report the original error.
         let _ = take_back(host);
     }
     outcome
@@ -135,7 +135,7 @@ fn is_followed(paths: &Paths) -> bool {
     libvirtd::is_installed(paths) && (certificates::are_installed(paths) || libvirtd::restart_is_due(paths))
 }
 
-/// Updates our certificates, and makes up for a restart that had to wait. It sets nothing up.
+/// Updates our certificates, and performs a deferred restart of libvirtd. Does nothing on a host that is not set up.
 pub(super) fn refresh(host: &Host) -> Result<Outcome, SetupError> {
     if !is_followed(&host.paths) {
         return Ok(Outcome::default());
@@ -154,8 +154,8 @@ pub(super) fn refresh(host: &Host) -> Result<Outcome, SetupError> {
     Ok(Outcome { has_libvirt: true, restarted, leases: settings.leases(), notes, ..Outcome::default() })
 }
 
-/// Keeps libvirt's certificates in step with the cluster's key and hosts, for a thread of the daemon. A host that was off
-/// catches up this way.
+/// Keeps libvirt's certificates in step with the cluster's key and hosts. Runs for ever in a thread of the daemon. A host that
+/// was off catches up this way.
 pub fn follow(paths: &Paths, tell: impl Fn(&str)) -> ! {
     loop {
         thread::sleep(FOLLOW_INTERVAL);
@@ -175,10 +175,10 @@ pub fn follow(paths: &Paths, tell: impl Fn(&str)) -> ! {
     }
 }
 
-/// Closes the channel, and gives libvirt and xendomains their earlier settings back.
+/// Closes the migration channel, and restores the earlier settings of libvirt and xendomains.
 ///
 /// # Errors
-/// When a file cannot be changed, or libvirtd cannot be restarted now.
+/// If a file cannot be changed, or libvirtd cannot be restarted at the moment.
 pub fn close(host: &Host) -> Result<(), SetupError> {
     let _lock = lock(&host.paths)?;
     xendomains::restore(host)?;

@@ -1,4 +1,4 @@
-//! Proving that a folder is fit for virtlockd's leases: one host locks a file in it, and all others must see the lock.
+//! Verifies that a directory is suitable for virtlockd's leases: one host locks a file in it, and all others must see the lock.
 
 use std::fs::{File, OpenOptions};
 use std::path::PathBuf;
@@ -13,7 +13,7 @@ use crate::{Host, SetupError, disk};
 
 const SHARE_IT: &str = "Mount the same shared file system there on all hosts, such as NFS, GFS2 or CephFS";
 
-/// A file that the asking host has locked.
+/// A test file that the requesting host has locked.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LockTest {
     folder: String,
@@ -25,7 +25,7 @@ impl LockTest {
         host.paths.at(&self.folder).join(format!(".hafen-lock-test-{}", self.number))
     }
 
-    /// Passes if this host sees the file and cannot lock it.
+    /// Succeeds if this host sees the file and cannot lock it.
     pub(super) fn look(&self, host: &Host) -> Result<(), SetupError> {
         let (path, folder) = (self.path(host), self.folder.clone());
         in_time(&format!("locking a file in {folder}"), move || {
@@ -46,7 +46,7 @@ impl LockTest {
     }
 }
 
-/// The path goes into a configuration file, between quotes.
+/// Validates the path, which is written between quotes into a configuration file.
 pub(super) fn check_path(folder: &str) -> Result<(), SetupError> {
     if folder.starts_with('/') && !folder.contains(|char: char| char.is_control() || "\"\\".contains(char)) {
         return Ok(());
@@ -73,7 +73,7 @@ pub(super) fn must_be_possible(name: &str, facts: &LibvirtFacts) -> Result<(), S
     Ok(())
 }
 
-/// Passes if all these hosts see a lock of this one.
+/// Succeeds if all these hosts see a lock that this host holds in `folder`.
 pub(super) fn prove(host: &Host, nodes: &[NodeEntry], folder: &str) -> Result<(), SetupError> {
     check_path(folder)?;
     let test = LockTest { folder: folder.to_owned(), number: u32::from_ne_bytes(disk::random()?) };
@@ -89,7 +89,7 @@ pub(super) fn prove(host: &Host, nodes: &[NodeEntry], folder: &str) -> Result<()
         }
         Ok(file)
     })?;
-    // One at a time: two hosts that look at once could see each other's lock instead of ours.
+    // One host at a time: two that test concurrently could see each other's lock instead of ours.
     let question = Question::Lock(test.clone());
     let seen = nodes.iter().filter(|node| node.name != host.name).try_for_each(|node| {
         ask(host, std::slice::from_ref(node), &question)?.into_values().try_for_each(|reply| reply.map(drop))

@@ -1,4 +1,4 @@
-//! libvirt's services. Guests keep running through all that is done here.
+//! Configures and restarts libvirt's services. VMs keep running throughout.
 
 use std::fs;
 use std::os::unix::net::UnixStream;
@@ -14,14 +14,16 @@ const SYSTEMCTL_TIMEOUT: Duration = Duration::from_secs(90);
 const READY_TIMEOUT: Duration = Duration::from_secs(30);
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 const TLS_SOCKET: &str = "libvirtd-tls.socket";
-/// Exists from before a file is changed until libvirtd was restarted.
+/// Marker of a pending restart. It is created before a file is changed, and removed once libvirtd has restarted.
 const RESTART_DUE: &str = "/run/hafen/libvirt-restart-due";
-/// systemd starts no socket whose service runs. With this, a restart of the service starts the socket in between.
+/// systemd does not start a socket while its service runs. With this drop-in, a restart of the service starts the socket in
+/// between.
 const TLS_DROP_IN: (&str, &str) = (
     "/etc/systemd/system/libvirtd.service.d/hafen.conf",
     "# Written by Hafen: the channel for live migration.\n[Unit]\nWants=libvirtd-tls.socket\nAfter=libvirtd-tls.socket\n",
 );
-/// The unit stays on. At shutdown it runs after the drain, and shuts down the guests outside the cluster.
+/// Drop-in that forbids a manual stop of libvirt-guests. The unit stays enabled: at shutdown it runs after the drain, and shuts
+/// down the VMs outside the cluster.
 const GUESTS_DROP_IN: (&str, &str) = (
     "/etc/systemd/system/libvirt-guests.service.d/hafen.conf",
     "# Written by Hafen: stopping this unit by hand would shut down the cluster's guests.\n[Unit]\nRefuseManualStop=yes\n",
@@ -43,7 +45,7 @@ fn is_active(unit: &str) -> bool {
     systemctl(&["is-active", "--quiet", unit]).is_ok()
 }
 
-/// Refuses where starting libvirtd would stop something else.
+/// Fails if starting libvirtd would stop another service.
 pub(super) fn must_be_safe_to_start(host: &Host) -> Result<(), SetupError> {
     if !has_systemd(host) {
         return Ok(());
@@ -68,12 +70,12 @@ pub(super) fn guests_unit_is_unguarded(host: &Host) -> bool {
     has_systemd(host) && !host.paths.at(GUESTS_DROP_IN.0).exists()
 }
 
-/// Sets the units up. With `tls`, libvirtd listens after its next restart.
+/// Sets up the systemd units. With `tls`, libvirtd listens for TLS after its next restart.
 pub(super) fn set_units(host: &Host, tls: bool) -> Result<(), SetupError> {
     if !has_systemd(host) {
         return Ok(());
     }
-    // Whoever masked the socket runs libvirtd with --listen.
+    // A masked socket means that the user runs libvirtd with --listen.
     let unit = fs::read_link(host.paths.at("/etc/systemd/system").join(TLS_SOCKET));
     let tls = tls && !unit.is_ok_and(|target| target == Path::new("/dev/null"));
     for (path, text) in [GUESTS_DROP_IN].into_iter().chain(tls.then_some(TLS_DROP_IN)) {
@@ -88,7 +90,7 @@ pub(super) fn set_units(host: &Host, tls: bool) -> Result<(), SetupError> {
     systemctl(&["daemon-reload"])
 }
 
-/// Takes [`set_units`] back. With `keep_tls`, the socket stays for the user's own certificates.
+/// Reverts [`set_units`]. With `keep_tls`, the socket stays enabled for the user's own certificates.
 pub(super) fn restore_units(host: &Host, keep_tls: bool) -> Result<(), SetupError> {
     if !has_systemd(host) {
         return Ok(());
@@ -100,7 +102,8 @@ pub(super) fn restore_units(host: &Host, keep_tls: bool) -> Result<(), SetupErro
         disk::remove(&host.paths.at(path))?;
     }
     systemctl(&["daemon-reload"])?;
-    // A libvirtd that failed with our settings has reached its start limit. One that is not loaded needs no reset.
+    // A libvirtd that failed with our settings has reached its start limit. Errors are ignored: a unit that is not loaded needs
+    // no reset.
     let _ = systemctl(&["reset-failed", "libvirtd*"]);
     Ok(())
 }
@@ -129,7 +132,8 @@ pub(super) fn restart(host: &Host) -> Result<(), SetupError> {
     disk::remove(&host.paths.at(RESTART_DUE))
 }
 
-/// The running QEMU guests, each with whether it has a job that a restart would break, such as a migration or a backup.
+/// Returns the running QEMU VMs, each with whether it has a job that a restart of libvirtd would break, such as a migration or a
+/// backup.
 pub(super) fn running_guests(paths: &Paths) -> Vec<(String, bool)> {
     let guest = |entry: fs::DirEntry| {
         let name = entry.file_name().to_str()?.strip_suffix(".xml")?.to_owned();

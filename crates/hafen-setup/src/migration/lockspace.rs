@@ -22,7 +22,8 @@ fn folder(paths: &Paths) -> Option<String> {
     Settings::load(paths).ok()?.leases()
 }
 
-/// Registers the folder. With systemd, that also starts virtlockd. The answer is an error if it knows the folder, and is not read.
+/// Registers the lease directory with virtlockd, which systemd starts if necessary. The reply is ignored: it is an error if the
+/// directory is already registered.
 fn register(paths: &Paths, folder: &str) -> io::Result<()> {
     let length = |bytes: usize| u32::try_from(bytes).map(u32::to_be_bytes).map_err(io::Error::other);
     let mut call: Vec<u8> = CREATE_LOCKSPACE.into_iter().flat_map(u32::to_be_bytes).collect();
@@ -47,7 +48,7 @@ pub fn keep_lockspace(paths: &Paths) -> ! {
     }
 }
 
-/// Why the leases fail on this host, with the fix.
+/// Returns a message with a fix if leases do not work on this host.
 pub(crate) fn lease_danger(paths: &Paths) -> Option<String> {
     folder(paths)?;
     if processes_named(paths, "virtlockd").is_empty() {

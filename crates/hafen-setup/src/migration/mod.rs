@@ -1,7 +1,7 @@
-//! What libvirt needs on the hosts of a cluster: the TLS channel for live migration, keepalive, and leases.
+//! Sets libvirt up on the hosts of a cluster: the TLS channel for live migration, keepalive, and leases.
 //!
-//! Hafen stores nothing of its own for this. The certificates follow from the cluster's key and corosync.conf, and the settings are
-//! marked in libvirt's files. So each host sets itself up, and any step can be repeated.
+//! Hafen keeps no state of its own for this. The certificates are derived from the cluster's key and corosync.conf, and the
+//! settings are marked in libvirt's files. So each host sets itself up, and any step can be repeated.
 
 mod autostart_watch;
 mod certificates;
@@ -37,21 +37,21 @@ use crate::corosync_conf::NodeEntry;
 use crate::request::{PeerReply, PeerRequest};
 use crate::{Host, SetupError};
 
-/// How long a host may take to set itself up. It restarts libvirtd.
+/// Timeout of a host's setup or refresh, which may restart libvirtd.
 const SETUP_TIMEOUT: Duration = Duration::from_secs(240);
-/// How long a host may take for any other answer.
+/// Timeout of all other requests.
 const ASK_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What to do about leases.
+/// The requested setting of virtlockd's leases.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Leases {
-    /// Keep what the cluster has.
+    /// Keep the cluster's current setting.
     #[default]
     Keep,
-    /// Turn them off.
+    /// Disable leases.
     Off,
-    /// Keep them in this shared folder.
+    /// Store leases in this shared directory.
     In(String),
 }
 
@@ -59,35 +59,34 @@ pub enum Leases {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Options {
-    /// What to do about leases.
     pub leases: Leases,
-    /// Whether certificates and TLS settings that are not Hafen's are put aside.
+    /// Whether to move aside certificates and TLS settings that are not Hafen's.
     pub replace_tls: bool,
 }
 
-/// What one host asks another about virtual machines.
+/// A request to another host about libvirt and Xen.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Question {
     /// Set libvirt up.
     SetUp(Options),
-    /// Bring your certificates up to date.
+    /// Update the certificates.
     Refresh,
-    /// Tell your facts.
+    /// Report the host's [`VmFacts`].
     Facts {
-        /// The guests to look at.
+        /// The VMs to inspect.
         guests: Vec<Guest>,
-        /// The hosts to which the channel is tried.
+        /// The hosts to which the migration channel is tested.
         targets: Vec<String>,
     },
-    /// Do you see my lock?
+    /// Check that the sender's lock is visible.
     Lock(LockTest),
 }
 
-/// Answers by the name of the host.
+/// Results by host name.
 pub type ByHost<T> = BTreeMap<String, Result<T, SetupError>>;
 
-/// Answers for this host.
+/// Handles a request on this host.
 pub(crate) fn answer(host: &Host, question: &Question) -> Result<PeerReply, SetupError> {
     match question {
         Question::SetUp(options) => here::set_up(host, options).map(PeerReply::VmSetUp),
@@ -99,7 +98,7 @@ pub(crate) fn answer(host: &Host, question: &Question) -> Result<PeerReply, Setu
     }
 }
 
-/// Asks these hosts at the same time. This host may be among them.
+/// Sends a request to these hosts in parallel. This host may be among them.
 fn ask(host: &Host, nodes: &[NodeEntry], question: &Question) -> Result<ByHost<PeerReply>, SetupError> {
     let others: Vec<NodeEntry> = nodes.iter().filter(|node| node.name != host.name).cloned().collect();
     let restarts = matches!(question, Question::SetUp(_) | Question::Refresh);
@@ -142,14 +141,14 @@ fn facts_of(
     Ok(picked(replies, |reply| if let PeerReply::VmFacts(facts) = reply { Some(*facts) } else { None }))
 }
 
-/// What the hosts say about libvirt and Xen.
+/// The hosts' facts about libvirt and Xen.
 #[derive(Debug, Clone, Default)]
 pub struct Survey {
-    /// The hosts that answered.
+    /// The hosts that replied.
     pub hosts: BTreeMap<String, VmFacts>,
-    /// Why the others did not.
+    /// The other hosts, each with its error.
     pub unknown: BTreeMap<String, String>,
-    /// Why the folder for leases does not protect guests.
+    /// The error, if the lease directory does not protect the VMs.
     pub lease_fault: Option<String>,
 }
 
@@ -165,10 +164,10 @@ impl Survey {
         survey
     }
 
-    /// Asks these hosts. Each of them tries the channel to all of them.
+    /// Collects the facts of these hosts. Each of them tests the migration channel to all of them.
     ///
     /// # Errors
-    /// When this host has no certificates of the cluster.
+    /// If this host lacks the cluster's certificates.
     pub fn take(host: &Host, nodes: &[NodeEntry], cib: Option<&Cib>) -> Result<Self, SetupError> {
         let targets = nodes.iter().map(|node| node.name.clone()).collect();
         let mut survey = Self::of(facts_of(host, nodes, cib.map(guests::of).unwrap_or_default(), targets)?);
@@ -179,7 +178,7 @@ impl Survey {
         Ok(survey)
     }
 
-    /// The libvirt of a host.
+    /// Returns a host's libvirt facts, if it replied and has libvirt.
     pub fn libvirt(&self, name: &str) -> Option<&LibvirtFacts> {
         self.hosts.get(name)?.libvirt.as_ref()
     }
@@ -193,7 +192,7 @@ impl Survey {
         nodes.iter().filter(|node| self.libvirt(&node.name).is_some()).cloned().collect()
     }
 
-    /// Where the channel does not work, one sentence for each target and reason.
+    /// Describes the failures of the migration channel, with one sentence for each target and reason.
     pub fn broken_channels(&self) -> Vec<String> {
         let missing = self.libvirts().filter(|(_, facts)| !facts.has_certificates);
         let missing: Vec<&str> = missing.map(|(name, _)| name.as_str()).collect();
@@ -213,7 +212,7 @@ impl Survey {
         missing.into_iter().chain(failed).collect()
     }
 
-    /// The folder for leases that the hosts have, if any.
+    /// Returns the hosts' lease directory, if any. Fails if they use different ones.
     fn lease_folder(&self) -> Result<Option<String>, SetupError> {
         let mut folders = self.libvirts().filter_map(|(_, facts)| facts.leases.clone());
         let first = folders.next();
@@ -227,10 +226,10 @@ impl Survey {
     }
 }
 
-/// `hafen vm setup`: sets libvirt up on all hosts that answer.
+/// `hafen vm setup`: sets libvirt up on all hosts that reply.
 ///
 /// # Errors
-/// When leases are to change and a host does not answer, or when they would not work. Nothing is changed then.
+/// If leases are to change and a host does not reply, or if they would not work. Nothing is changed then.
 pub fn set_up_all(host: &Host, options: &Options) -> Result<ByHost<Outcome>, SetupError> {
     let nodes = host.corosync_conf()?.nodes();
     let survey = Survey::of(facts_of(host, &nodes, Vec::new(), Vec::new())?);
@@ -252,7 +251,8 @@ pub fn set_up_all(host: &Host, options: &Options) -> Result<ByHost<Outcome>, Set
     Ok(outcomes(ask(host, &nodes, &Question::SetUp(options))?))
 }
 
-/// Sets libvirt and Xen up on a host that begins or joins a cluster. Returns warnings, since libvirt must not fail either command.
+/// Sets libvirt and Xen up on a host that creates or joins a cluster. Failures are returned as warnings, since they must not fail
+/// either command.
 pub fn set_up_new_host(host: &Host) -> Vec<String> {
     if !libvirtd::is_installed(&host.paths) {
         let failed = |error| vec![format!("xendomains is not set up: {error}. Then run 'hafen vm setup'")];
@@ -282,9 +282,9 @@ fn inherited_leases(host: &Host) -> Result<Leases, SetupError> {
     Ok(Leases::In(folder))
 }
 
-/// Has all hosts update their certificates after the cluster's key, hosts or addresses changed. Returns warnings.
+/// Has all hosts update their certificates after a change of the cluster's key, hosts or addresses. Returns warnings.
 ///
-/// Each daemon does the same within seconds ([`follow`]), so hosts that are not reached are left to it.
+/// Each daemon does the same within seconds ([`follow`]), which covers hosts that are not reached.
 pub fn refresh_all(host: &Host) -> Vec<String> {
     if !certificates::are_installed(&host.paths) {
         return Vec::new();
@@ -301,7 +301,7 @@ pub fn refresh_all(host: &Host) -> Vec<String> {
     notes
 }
 
-/// Does work that may hang on shared storage.
+/// Runs work that may hang on shared storage, with a timeout.
 fn in_time<T: Send + 'static>(
     what: &str,
     work: impl FnOnce() -> Result<T, SetupError> + Send + 'static,

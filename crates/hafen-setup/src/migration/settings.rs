@@ -1,4 +1,4 @@
-//! What Hafen sets in libvirt's configuration files.
+//! Hafen's settings in libvirt's configuration files.
 
 use std::fs;
 
@@ -20,10 +20,10 @@ const DAEMON_TLS: [(&str, &str); 8] = [
     ("tls_port", "16514"),
     ("auth_tls", "none"),
 ];
-/// The same for qemu.conf.
+/// Keys of qemu.conf that would break our channel, each with its harmless value.
 const QEMU_TLS: [(&str, &str); 2] =
     [("migrate_tls_x509_cert_dir", QEMU_FOLDER), ("migrate_tls_x509_secret_uuid", "")];
-/// With these, libvirt-guests starts nothing at boot and saves no memory that would be stale by then.
+/// Settings of libvirt-guests. With them it starts nothing at boot, and saves no memory image that would be stale by then.
 pub(super) const GUESTS: [(&str, &str); 2] = [("ON_BOOT", "ignore"), ("ON_SHUTDOWN", "shutdown")];
 
 /// libvirt's configuration on this host.
@@ -45,7 +45,7 @@ impl Settings {
         })
     }
 
-    /// The user's TLS settings that do not go with ours.
+    /// Returns the keys of the user's TLS settings that conflict with ours.
     pub(super) fn foreign_tls(&self) -> Vec<&'static str> {
         let daemon = DAEMON_TLS.iter().map(|pair| (&self.daemon, pair));
         let all = daemon.chain(QEMU_TLS.iter().map(|pair| (&self.qemu, pair)));
@@ -55,7 +55,7 @@ impl Settings {
     }
 
     pub(super) fn set_tls(&mut self) {
-        // The harmless ones too: the list of revoked certificates is found only with the default paths.
+        // Disable the harmless values too: libvirt finds the CRL only with the default paths.
         for (key, _) in DAEMON_TLS {
             self.daemon.disable(key);
         }
@@ -65,7 +65,8 @@ impl Settings {
         self.qemu.set("migrate_tls_x509_verify = 1");
     }
 
-    /// Sets the keepalive, the number of workers and the host UUID, unless the user has. `identity` differs from host to host.
+    /// Sets the keepalive, the number of workers and the host UUID, unless the user has set them. The UUID is derived from
+    /// `identity`, which must differ between hosts.
     pub(super) fn set_basics(&mut self, identity: &str) {
         let suggest = |file: &mut ConfFile, key: &str, value: &str| match file.users(key) {
             Some(_) => file.remove_ours(key),
@@ -83,7 +84,7 @@ impl Settings {
         suggest(&mut self.daemon, "host_uuid", &format!("\"{uuid}\""));
     }
 
-    /// Returns a note for each choice of the user that is replaced.
+    /// Applies [`GUESTS`]. Returns a note for each of the user's values that is replaced.
     pub(super) fn set_guests(&mut self) -> Vec<String> {
         let set = |(key, value)| {
             let old = self.guests.set(&format!("{key}={value}"))?;
@@ -117,7 +118,7 @@ impl Settings {
         self.lockd.get("file_lockspace_dir").filter(|_| is_on).map(str::to_owned)
     }
 
-    /// How long libvirt waits for a silent host, in seconds. None if it waits for ever.
+    /// Returns libvirt's keepalive timeout in seconds, or `None` if keepalive is off.
     pub(super) fn keepalive_s(&self) -> Option<u64> {
         let of = |file: &ConfFile| {
             let number = |key| file.get(key).unwrap_or("5").parse::<u64>().ok();
@@ -127,7 +128,7 @@ impl Settings {
         Some(of(&self.daemon)?.max(of(&self.qemu)?))
     }
 
-    /// The user that QEMU runs as.
+    /// Returns the UID that QEMU runs as.
     pub(super) fn qemu_user(&self, paths: &Paths) -> Option<u32> {
         let users = fs::read_to_string(paths.at("/etc/passwd")).unwrap_or_default();
         let id = |name: &str| {
@@ -146,7 +147,7 @@ impl Settings {
         }
     }
 
-    /// Whether something changed that libvirtd reads.
+    /// Whether a file that libvirtd reads has unsaved changes.
     pub(super) fn needs_restart(&self) -> bool {
         [&self.daemon, &self.qemu, &self.lockd].into_iter().any(ConfFile::is_changed)
     }

@@ -1,4 +1,5 @@
-//! The folder from which Xen's `xendomains` service starts VMs at boot. It takes all files there, also copies such as `web.bak`.
+//! Manages the directory from which Xen's `xendomains` service starts VMs at boot. The service uses every file there, including
+//! copies such as `web.bak`.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -13,18 +14,19 @@ use crate::{Paths, SetupError, disk};
 
 const AUTO: &str = "XENDOMAINS_AUTO";
 const DEFAULT_FOLDER: &str = "/etc/xen/auto";
-/// The service is a bash script that includes its settings. So its `$XENDOMAINS_AUTO/*` leaves out the paths in this variable.
+/// Bash variable that excludes paths from globs. The service is a bash script that sources its settings, so this applies to its
+/// `$XENDOMAINS_AUTO/*`.
 const SKIPPED: &str = "GLOBIGNORE";
-/// The end of the name of a file that was moved out of the folder.
+/// Suffix of a file that was moved out of the autostart directory.
 pub const MOVED_ASIDE: &str = ".before-hafen";
-/// Limit of the files of one name that are kept after a move.
+/// Limit of moved files with the same name.
 const KEPT_MAXIMUM: usize = 1_000;
 
 fn setting(conf: &ConfFile) -> Option<&str> {
     Some(conf.values(AUTO).last().unwrap_or(DEFAULT_FOLDER)).filter(|value| value.starts_with('/'))
 }
 
-/// The folder, unless autostart is off or the service's settings cannot be read.
+/// Returns the autostart directory, or `None` if autostart is off or the service's settings cannot be read.
 #[must_use]
 pub fn folder(paths: &Paths) -> Option<PathBuf> {
     setting(&ConfFile::load(paths, CONF).ok()?).map(|folder| paths.at(folder))
@@ -43,7 +45,7 @@ pub(super) fn set_skipped(conf: &mut ConfFile, patterns: &BTreeSet<String>) {
     }
 }
 
-/// A pattern of bash that matches this text. A wildcard stands for what the setting cannot hold.
+/// Escapes text as a bash pattern. Characters that the setting cannot hold become wildcards.
 fn literal(text: &str) -> String {
     let one = |letter: char| match letter {
         char::REPLACEMENT_CHARACTER => "*".to_owned(),
@@ -110,10 +112,10 @@ fn take_out(paths: &Paths, path: &Path) -> Result<Option<PathBuf>, SetupError> {
     Ok(Some(aside))
 }
 
-/// Takes all files of a VM out of the folder, once the cluster has stored its definition.
+/// Removes all files of a VM from the autostart directory, once the cluster has stored its definition.
 ///
 /// # Errors
-/// When a file cannot be moved.
+/// If a file cannot be moved.
 pub fn remove(paths: &Paths, name: &str) -> Result<(), SetupError> {
     let conf = ConfFile::load(paths, CONF)?;
     let all = setting(&conf).into_iter().flat_map(|folder| files(paths, folder));
@@ -171,7 +173,7 @@ mod tests {
         guests::of(&Cib::parse(&xml).unwrap())
     }
 
-    /// The files that the service's loop would get, by bash itself.
+    /// Returns the files that the service would start, by having bash expand its glob.
     fn started_at_boot(paths: &Paths) -> Vec<String> {
         let folder = paths.at(DEFAULT_FOLDER).display().to_string();
         let settings = fs::read_to_string(paths.at(CONF)).unwrap().replace(DEFAULT_FOLDER, &folder);

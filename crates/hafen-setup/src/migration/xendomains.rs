@@ -13,12 +13,13 @@ use crate::{Host, Paths, SetupError, disk};
 
 pub(super) const CONF: &str = "/etc/default/xendomains";
 const SAVE: &str = "XENDOMAINS_SAVE";
-/// Debian's script takes any value as "on", including `false`.
+/// The settings to clear. Debian's script treats any non-empty value as "on", including `false`.
 const SWITCHES: [&str; 3] = [SAVE, "XENDOMAINS_RESTORE", "XENDOMAINS_MIGRATE"];
 const DEFAULT_SAVE_FOLDER: &str = "/var/lib/xen/save";
-/// A folder in the folder of saved images. The script restores only plain files.
+/// Subdirectory for stale saved images. The script restores only plain files.
 const STALE_FOLDER: &str = ".stale";
-/// The unit stays on. At shutdown it runs after the drain, and shuts down the remaining VMs.
+/// Drop-in that forbids a manual stop of xendomains. The unit stays enabled: at shutdown it runs after the drain, and shuts down
+/// the remaining VMs.
 const DROP_IN: (&str, &str) = (
     "/etc/systemd/system/xendomains.service.d/hafen.conf",
     "# Written by Hafen: stopping this unit by hand would shut down the cluster's VMs.\n[Unit]\nRefuseManualStop=yes\n",
@@ -50,7 +51,7 @@ fn save_folder(paths: &Paths) -> Result<PathBuf, SetupError> {
         .unwrap_or(DEFAULT_SAVE_FOLDER)))
 }
 
-/// The cluster's VMs that have a saved image on this host, by resource.
+/// Returns the resource ID and image path of each cluster VM that has a saved image on this host.
 pub(super) fn saved_images(paths: &Paths, vms: &[Guest]) -> Result<Vec<(String, PathBuf)>, SetupError> {
     let folder = save_folder(paths)?;
     if !folder.is_dir() {
@@ -60,7 +61,8 @@ pub(super) fn saved_images(paths: &Paths, vms: &[Guest]) -> Result<Vec<(String, 
     Ok(vms.iter().filter_map(image).filter(|(_, image)| image.is_file()).collect())
 }
 
-/// Turns saving, restoring and the autostart of the cluster's VMs off, and moves the images of the cluster's VMs aside. Returns notes for the user.
+/// Disables saving, restoring and migrating. For the cluster's VMs, also turns autostart off and moves saved images aside.
+/// Returns notes for the user.
 pub(super) fn disarm(host: &Host) -> Result<Vec<String>, SetupError> {
     let (paths, mut notes) = (host.paths.clone(), Vec::new());
     let mut conf = ConfFile::load(&paths, CONF)?;
@@ -102,7 +104,7 @@ pub(super) fn disarm(host: &Host) -> Result<Vec<String>, SetupError> {
     Ok(notes)
 }
 
-/// Takes [`disarm`] back. Images that were moved aside stay there, and autostart stays off, since those VMs run on other hosts.
+/// Reverts [`disarm`]. Moved images stay aside and autostart stays off, since those VMs run on other hosts.
 pub(super) fn restore(host: &Host) -> Result<(), SetupError> {
     let mut conf = ConfFile::load(&host.paths, CONF)?;
     let skipped = xen_autostart::skipped(&conf);

@@ -1,4 +1,4 @@
-//! Asking another host. Blocks: commands and threads that may wait use it.
+//! A blocking client for requests to another host, for commands and for threads that may block.
 
 use std::io::{self, Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpStream, ToSocketAddrs};
@@ -17,9 +17,9 @@ use crate::request::{JoinReply, JoinRequest, PeerReply, PeerRequest};
 use crate::token::Token;
 use crate::{SetupError, pki};
 
-/// How long a connection may take to stand.
+/// Timeout for establishing a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long name service may take.
+/// Timeout for resolving a host name.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A connection to one host.
@@ -28,18 +28,17 @@ pub struct PeerClient {
     label: String,
 }
 
-/// Whom to connect to.
+/// The host to connect to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Connecting {
-    /// Its number.
+    /// The node ID.
     pub id: u32,
-    /// What to call it in messages.
+    /// The name to use in messages.
     pub name: String,
-    /// Where it listens.
     pub address: SocketAddr,
 }
 
-/// A socket on which every single request ends by a deadline, however slowly its bytes drip.
+/// A socket with a deadline for each whole request, so that a slow trickle of bytes cannot prolong it.
 struct Bounded {
     socket: TcpStream,
     deadline: Instant,
@@ -70,26 +69,28 @@ impl Write for Bounded {
     }
 }
 
-/// A socket's time limit shows as `WouldBlock`, which TLS would take for a reason to try again.
+/// Maps `WouldBlock` to `TimedOut`. A socket reports its timeout as `WouldBlock`, on which the TLS layer would retry.
 pub(crate) fn timed_out(error: io::Error) -> io::Error {
     if error.kind() == io::ErrorKind::WouldBlock { io::ErrorKind::TimedOut.into() } else { error }
 }
 
 impl PeerClient {
-    /// Connects as a host of the cluster.
+    /// Connects with this host's certificate, as a cluster member.
     ///
     /// # Errors
-    /// When nobody answers there, or it is not that host.
+    ///
+    /// The connection fails, or the server is not the expected host.
     pub fn connect(credentials: &Credentials, to: &Connecting) -> Result<Self, SetupError> {
         let config = credentials.client(PEER_ALPN)?;
         Self::open(config, to.id, to.name.clone(), to.address, CONNECT_TIMEOUT)
     }
 
-    /// Connects as a host that has nothing but a token. The host that answers must have a certificate of the authority
-    /// whose fingerprint the token holds.
+    /// Connects without a certificate, to join with a token. The server's certificate must be signed by the CA whose fingerprint
+    /// is in the token.
     ///
     /// # Errors
-    /// When nobody answers there, or it is not the host that made the token.
+    ///
+    /// The connection fails, or the server is not the host that issued the token.
     pub fn connect_to_join(token: &Token, host: &str, address: SocketAddr) -> Result<Self, SetupError> {
         Self::open(pinned_client(token.fingerprint)?, token.issuer, host.to_owned(), address, CONNECT_TIMEOUT)
     }
@@ -116,10 +117,11 @@ impl PeerClient {
         Ok(Self { stream: StreamOwned::new(connection, bounded), label })
     }
 
-    /// Asks a host of the cluster.
+    /// Sends a request and returns the reply.
     ///
     /// # Errors
-    /// When it does not answer within `timeout`, or refuses.
+    ///
+    /// The host refuses, or does not reply within `timeout`.
     pub fn ask(&mut self, request: &PeerRequest, timeout: Duration) -> Result<PeerReply, SetupError> {
         match self.exchange(request, timeout)? {
             PeerReply::Refused { kind, what, mend } => Err(self.refused(kind, &what, mend)),
@@ -127,10 +129,11 @@ impl PeerClient {
         }
     }
 
-    /// Asks to join.
+    /// Sends a join request and returns the reply.
     ///
     /// # Errors
-    /// When there is no answer within `timeout`, or a refusal.
+    ///
+    /// The host refuses, or does not reply within `timeout`.
     pub fn ask_to_join(&mut self, request: &JoinRequest, timeout: Duration) -> Result<JoinReply, SetupError> {
         match self.exchange(request, timeout)? {
             JoinReply::Refused { kind, what, mend } => Err(self.refused(kind, &what, mend)),
@@ -149,7 +152,7 @@ impl PeerClient {
     ) -> Result<A, SetupError> {
         self.stream.sock.deadline = Instant::now() + timeout;
         let sent = wire::write(&mut self.stream, request);
-        // Whoever refuses a connection says why before it ends it.
+        // Read even if the write failed: a host that refuses a connection sends the reason before it closes it.
         let answer = wire::read(&mut self.stream);
         match (sent, answer) {
             (_, Ok(answer)) => Ok(answer),
@@ -157,7 +160,7 @@ impl PeerClient {
         }
     }
 
-    /// An answer that does not fit the question.
+    /// Returns the error for a reply that does not match the request.
     pub(crate) fn unexpected(&self) -> SetupError {
         SetupError::state(
             format!("{} answered something else than was asked", self.label),
@@ -190,7 +193,7 @@ fn failed(label: &str, error: &io::Error) -> SetupError {
 const OF_ANOTHER_AUTHORITY: &str = "its certificates are of another authority";
 const REFUSED_CERTIFICATE: &str = "refused this host's certificate";
 
-/// Whether a host is on, and its certificates are not of this host's authority.
+/// Whether an error shows that the peer is up, but does not share a CA with this host.
 pub(crate) fn has_other_certificates(error: &SetupError) -> bool {
     let text = error.to_string();
     text.contains(OF_ANOTHER_AUTHORITY) || text.contains(REFUSED_CERTIFICATE)
@@ -222,7 +225,7 @@ fn untrusted(label: &str, error: &rustls::Error) -> SetupError {
     }
 }
 
-/// What a name stands for. A name service that does not answer in time knows nothing; the thread that waits for it ends by itself.
+/// Resolves a name. Returns no addresses on a timeout, and leaves the resolver thread to end by itself.
 fn looked_up(name: String, port: u16) -> Vec<SocketAddr> {
     let (sender, receiver) = mpsc::channel();
     thread::spawn(move || {
@@ -232,10 +235,11 @@ fn looked_up(name: String, port: u16) -> Vec<SocketAddr> {
     receiver.recv_timeout(RESOLVE_TIMEOUT).unwrap_or_default()
 }
 
-/// The addresses that a name or an address stands for, with a port.
+/// Returns the socket addresses for a host name or IP address.
 ///
 /// # Errors
-/// When the name does not resolve.
+///
+/// The name does not resolve.
 pub(crate) fn resolve(host: &str, port: u16) -> Result<Vec<SocketAddr>, SetupError> {
     let plain = host.trim_start_matches('[').trim_end_matches(']');
     let addresses = match plain.parse::<IpAddr>() {

@@ -1,4 +1,4 @@
-//! The port: accepts, shakes hands, and hands on.
+//! The server side of the peer port: accepts connections, performs the TLS handshake, and dispatches by ALPN.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
@@ -23,56 +23,56 @@ use super::wire::{self, FRAME_BYTES_MAXIMUM, STRANGER_BYTES_MAXIMUM};
 use crate::request::{JoinReply, JoinRequest, PeerReply, PeerRequest};
 use crate::{Kind, SetupError, pki};
 
-/// Places for connections from the addresses of hosts, until they have shown their certificate.
+/// Limits of unauthenticated connections from the addresses of cluster hosts.
 const HOSTS_ROOM: Room = Room { total: 128, each: 16 };
-/// Places for connections from elsewhere: hosts that want to join, and anybody else.
+/// Limits of unauthenticated connections from all other addresses, including joining hosts.
 const STRANGERS_ROOM: Room = Room { total: 32, each: 8 };
-/// Connections of one host at a time; more wait.
+/// Limit of concurrent connections from one host. Further ones wait.
 const CONNECTIONS_OF_A_HOST: usize = 16;
-/// Streams that wait for the bus, and consoles that wait for their machine.
+/// Capacity of each queue of accepted streams, for the bus and for VM consoles.
 const STREAMS_MAXIMUM: usize = 64;
-/// How long a connection may take until it has said what it wants: handshake and first request together.
+/// Timeout for the handshake and the first request together.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(20);
-/// How long a handshake with another host may take.
+/// Timeout for each of the TCP connect and the TLS handshake of an outgoing stream.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a connection may be silent between requests.
+/// Idle timeout between requests.
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(120);
-/// How long one frame may take on its way.
+/// Timeout for sending one frame.
 const FRAME_TIMEOUT: Duration = Duration::from_secs(30);
-/// The wait when the system has no room for a connection.
+/// Pause after a failed `accept`, such as when the system is out of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// The addresses of the hosts are asked for again after this long.
+/// Lifetime of the cached host addresses.
 const ADDRESSES_AGE: Duration = Duration::from_secs(5);
 
-/// A stream that another host has opened, with that host's number.
+/// A stream that another host has opened, with that host's node ID.
 pub type AcceptedStream = (u32, TlsStream<TcpStream>);
 
-/// Who answers requests. Its functions may block; each runs in a thread of its own.
+/// Handles requests. Its methods may block, since each call runs in its own thread.
 pub trait Handler: Send + Sync + 'static {
-    /// Whether this host is of the cluster now.
+    /// Whether the host with this node ID is currently a member.
     fn is_member(&self, id: u32) -> bool;
-    /// How far a host is out that is not of the cluster.
+    /// Returns the status of a host that is not a member.
     fn outside(&self, _id: u32) -> Outside {
         Outside::Unlisted
     }
-    /// The addresses of the cluster's hosts: strangers take no place from connections that come from there.
+    /// Returns the addresses of the cluster's hosts. Connections from them have their own slots, which other clients cannot take.
     fn addresses(&self) -> Vec<IpAddr> {
         Vec::new()
     }
-    /// A request of a host of the cluster.
+    /// Handles a request from the host with the node ID `from`.
     fn peer(&self, from: u32, request: PeerRequest) -> PeerReply;
-    /// A request of somebody who says to have a token.
+    /// Handles a request from a client that claims to have a join token.
     fn join(&self, request: JoinRequest) -> JoinReply;
 }
 
-/// The open port.
+/// The listening peer port.
 #[derive(Debug)]
 pub struct PeerPort {
     /// Streams for the bus.
     pub streams: mpsc::Receiver<AcceptedStream>,
-    /// Streams for consoles of machines on this host.
+    /// Streams for the consoles of VMs on this host.
     pub consoles: mpsc::Receiver<AcceptedStream>,
-    /// Where it listens.
+    /// The bound addresses.
     pub addresses: Vec<SocketAddr>,
     tasks: Vec<JoinHandle<()>>,
 }
@@ -86,10 +86,11 @@ impl Drop for PeerPort {
 }
 
 impl PeerPort {
-    /// Opens the port at these addresses, as tasks of the current runtime; it is closed when this is dropped.
+    /// Listens on these addresses, in tasks of the current runtime. Dropping the result closes the port.
     ///
     /// # Errors
-    /// When the certificates cannot be used, or an address is taken.
+    ///
+    /// The certificates are unusable, or an address cannot be bound.
     pub async fn open(
         credentials: &Credentials,
         addresses: &[SocketAddr],
@@ -98,10 +99,7 @@ impl PeerPort {
         Self::open_with(credentials, addresses, handler, GREETING_TIMEOUT).await
     }
 
-    /// As [`Self::open`], with another time until a connection must have said what it wants.
-    ///
-    /// # Errors
-    /// As [`Self::open`].
+    /// Like [`Self::open`], with a custom timeout for the handshake and the first request.
     pub async fn open_with(
         credentials: &Credentials,
         addresses: &[SocketAddr],
@@ -140,12 +138,12 @@ struct Shared {
     greeting_timeout: Duration,
     hosts: Arc<Places>,
     strangers: Arc<Places>,
-    /// By the number of the host.
+    /// The connection limit of each host, by node ID.
     connections: Mutex<BTreeMap<u32, Arc<Semaphore>>>,
     addresses: Mutex<HostAddresses>,
 }
 
-/// The addresses of the cluster's hosts, as they were heard last.
+/// A cache of the addresses of the cluster's hosts.
 #[derive(Default)]
 struct HostAddresses {
     known: BTreeSet<IpAddr>,
@@ -153,7 +151,7 @@ struct HostAddresses {
 }
 
 impl Shared {
-    /// Whether a connection comes from a host of the cluster, as far as its address tells.
+    /// Whether this is the address of a cluster host. Refreshes a stale cache in the background.
     fn is_from_host(self: &Arc<Self>, address: IpAddr) -> bool {
         let mut addresses = locked(&self.addresses);
         if addresses.asked.is_none_or(|asked| asked.elapsed() >= ADDRESSES_AGE) {
@@ -178,7 +176,7 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 async fn accept(listener: TcpListener, shared: Arc<Shared>) {
-    // Before anybody comes.
+    // Start filling the address cache before the first connection.
     shared.is_from_host(IpAddr::V4(Ipv4Addr::UNSPECIFIED));
     loop {
         let Ok((socket, from)) = listener.accept().await else {
@@ -187,11 +185,11 @@ async fn accept(listener: TcpListener, shared: Arc<Shared>) {
         };
         let address = from.ip().to_canonical();
         let places = if shared.is_from_host(address) { &shared.hosts } else { &shared.strangers };
-        // Without a place the socket is closed at once.
+        // Without a free slot, the socket is closed at once.
         let Some((place, leave)) = places.enter(address) else { continue };
         let shared = Arc::clone(&shared);
         tokio::spawn(async move {
-            // How a connection ends is the affair of who opened it.
+            // Errors are ignored here. Handling them is up to the client.
             tokio::select! {
                 () = leave.notified() => {}
                 _ = serve(socket, place, shared) => {}
@@ -253,19 +251,19 @@ async fn answer_offer<S: AsyncRead + Unpin>(
     Ok(tokio::task::spawn_blocking(move || handler.peer(from, request)).await.ok())
 }
 
-/// What a host is told that is not in the cluster.
+/// Part of the refusal that a non-member gets. Clients match on this text.
 pub(crate) const NOT_LISTED: &str = "is not in this cluster's nodelist";
 
-/// How far a host is out that is not in the cluster's nodelist.
+/// The status of a host that is not in this host's node list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outside {
-    /// This host's list may be one that was edited by hand.
+    /// Not listed, but this host's list may have been edited by hand.
     Unlisted,
-    /// It still counts for what runs here.
+    /// Not listed, but this host's Corosync or daemon still counts it, or might after a power cut.
     BeingTakenOut,
-    /// The list without it is what all hosts agreed on.
+    /// Removed: all hosts agreed on the list without it.
     Agreed,
-    /// It is newer than every host that this one has known, so this host's list is out of date.
+    /// Its node ID is above all that this host has known, so this host's list is out of date.
     Unknown,
 }
 
@@ -281,23 +279,23 @@ pub(crate) fn is_not_a_member(error: &SetupError) -> bool {
     was_refused_with(error, NOT_LISTED)
 }
 
-/// Whether a host that was refused as no member still counts for what runs there.
+/// Whether a host was refused as a non-member, while the peer's Corosync or daemon still counts it.
 pub(crate) fn is_being_taken_out(error: &SetupError) -> bool {
     was_refused_with(error, BEING_TAKEN_OUT)
 }
 
-/// Whether a host was refused because all others agreed to go on without it.
+/// Whether a host was refused because all others agreed on its removal.
 pub(crate) fn was_removed(error: &SetupError) -> bool {
     was_refused_with(error, AGREED)
 }
 
-/// That a host is not in the cluster.
+/// Builds the refusal for a non-member.
 pub(crate) fn not_a_member(id: u32, outside: Outside) -> PeerReply {
     let how_far = match outside {
         Outside::Unlisted => "",
         Outside::BeingTakenOut => BEING_TAKEN_OUT,
         Outside::Agreed => AGREED,
-        // Without `NOT_LISTED`, which every release takes for a removal.
+        // The text must not contain `NOT_LISTED`, which every release interprets as a removal.
         Outside::Unknown => {
             return PeerReply::Refused {
                 kind: Kind::State,
@@ -312,13 +310,13 @@ pub(crate) fn not_a_member(id: u32, outside: Outside) -> PeerReply {
     PeerReply::Refused { kind: Kind::State, what, mend: mend.to_owned() }
 }
 
-/// A host that has shown its certificate.
+/// An authenticated host.
 struct Caller {
     from: u32,
     certificate: CertificateDer<'static>,
 }
 
-/// Answers a host of the cluster until it has no more requests, or its certificate is not trusted any more.
+/// Serves a member until it closes the connection, or its certificate stops being trusted.
 async fn peer<S: AsyncRead + AsyncWrite + Unpin>(
     stream: &mut S,
     greeted: Instant,
@@ -338,7 +336,7 @@ async fn peer<S: AsyncRead + AsyncWrite + Unpin>(
     Ok(())
 }
 
-/// Answers a host that wants to join, until it is refused or has no more requests.
+/// Serves a joining host until it is refused or closes the connection.
 async fn join<S: AsyncRead + AsyncWrite + Unpin>(
     stream: &mut S,
     greeted: Instant,
@@ -371,7 +369,7 @@ fn peer_refusal(what: String) -> PeerReply {
     }
 }
 
-/// Has a request answered in a thread that may block.
+/// Parses a request, and runs its handler in a thread that may block.
 async fn answer<Q, A, H>(bytes: Vec<u8>, refusal: fn(String) -> A, handle: H) -> A
 where
     Q: DeserializeOwned + Send + 'static,
@@ -401,18 +399,12 @@ impl std::fmt::Debug for StreamConnector {
 }
 
 impl StreamConnector {
-    /// With this host's certificate, for the bus.
-    ///
-    /// # Errors
-    /// When it cannot be used.
+    /// Creates a connector for the bus, with this host's certificate.
     pub fn new(credentials: &Credentials) -> Result<Self, SetupError> {
         Self::of(credentials, STREAM_ALPN)
     }
 
-    /// With this host's certificate, for consoles.
-    ///
-    /// # Errors
-    /// When it cannot be used.
+    /// Creates a connector for consoles, with this host's certificate.
     pub fn for_consoles(credentials: &Credentials) -> Result<Self, SetupError> {
         Self::of(credentials, CONSOLE_ALPN)
     }
@@ -421,10 +413,11 @@ impl StreamConnector {
         Ok(Self { connector: TlsConnector::from(credentials.client(alpn)?) })
     }
 
-    /// A stream to the host of that number, and to no other.
+    /// Opens a stream to the host with this node ID.
     ///
     /// # Errors
-    /// When nobody answers there, or it is not that host.
+    ///
+    /// The connection fails, or the server is not that host.
     pub fn connect(
         &self,
         id: u32,

@@ -1,8 +1,14 @@
-//! One TCP port of every host for everything between hosts, over TLS 1.3 with the cluster's certificates.
+//! The peer port: one TCP port on each host for Hafen's traffic between hosts, over TLS 1.3 with the cluster's certificates.
 //!
-//! What a connection is for is told by ALPN: `hafen-stream/1` (the bus's streams; handed on as they are), `hafen-peer/1`
-//! (requests between hosts), `hafen-console/1` (a console of a machine; handed on as it is), all with a client certificate of a
-//! host that is in the nodelist; `hafen-join/1` (a host that has a token and no certificate yet). Requests and answers are JSON behind a length of four bytes.
+//! ALPN selects the protocol:
+//!
+//! - `hafen-stream/1`: the bus's streams, passed on unchanged.
+//! - `hafen-peer/1`: requests between hosts.
+//! - `hafen-console/1`: a VM's console, passed on unchanged.
+//! - `hafen-join/1`: a joining host, which has a token and no certificate yet.
+//!
+//! The first three require the client certificate of a host in the node list, except for an offer of corosync.conf. Requests and
+//! replies are JSON with a four-byte length prefix.
 
 mod client;
 mod listener;
@@ -17,5 +23,5 @@ pub(crate) use listener::{NOT_LISTED, is_being_taken_out, is_not_a_member, not_a
 pub use tls::{CONSOLE_ALPN, Credentials, JOIN_ALPN, PEER_ALPN, STREAM_ALPN};
 pub use wire::FRAME_BYTES_MAXIMUM;
 
-/// The port, unless the daemon's configuration names another one.
+/// The default peer port. The daemon's configuration can override it.
 pub const PORT_DEFAULT: u16 = 5410;

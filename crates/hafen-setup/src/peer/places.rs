@@ -1,7 +1,7 @@
-//! Places at the port for connections that have not proven yet who they are.
+//! Slots for connections that have not authenticated yet.
 //!
-//! A place is never refused because others sit idle: who comes takes the place of the one that has waited longest, of its own
-//! address first, then of the address that holds most.
+//! Idle connections never lock out a new one, which evicts the oldest waiting connection instead. The victim comes from the same
+//! address if that is at its limit, and otherwise from the address with the most slots.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -9,16 +9,16 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
 
-/// How many connections there may be at a time.
+/// Limits of concurrent connections.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Room {
-    /// All together.
+    /// The limit for all addresses together.
     pub(crate) total: usize,
-    /// From one address.
+    /// The limit per address.
     pub(crate) each: usize,
 }
 
-/// Places for connections.
+/// A pool of connection slots.
 #[derive(Debug)]
 pub(crate) struct Places {
     room: Room,
@@ -35,11 +35,11 @@ struct Taken {
 struct Entry {
     number: u64,
     address: IpAddr,
-    /// Tells the connection to go; none once it is being answered.
+    /// Signals eviction to the connection. `None` once it is being served.
     leave: Option<Arc<Notify>>,
 }
 
-/// The place of one connection, until it is dropped.
+/// One connection's slot, released on drop.
 #[derive(Debug)]
 pub(crate) struct Place {
     places: Arc<Places>,
@@ -55,7 +55,8 @@ impl Places {
         self.taken.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A place for a connection from this address, and what tells it to go. None when all places are kept.
+    /// Returns a slot for a connection from this address, and its eviction signal. `None` if a limit is reached and no connection
+    /// can be evicted.
     pub(crate) fn enter(self: &Arc<Self>, address: IpAddr) -> Option<(Place, Arc<Notify>)> {
         let mut taken = self.taken();
         let mut held: BTreeMap<IpAddr, usize> = BTreeMap::new();
@@ -78,7 +79,7 @@ impl Places {
 }
 
 impl Taken {
-    /// Sends the oldest of these away that still waits.
+    /// Evicts the oldest waiting connection that matches `of`.
     fn make_room(&mut self, of: impl Fn(&Entry) -> bool) -> Option<()> {
         let index = self.entries.iter().position(|entry| entry.leave.is_some() && of(entry))?;
         self.entries.remove(index).leave?.notify_one();
@@ -87,7 +88,7 @@ impl Taken {
 }
 
 impl Place {
-    /// Nobody takes this place any more: its connection has asked something, and is answered.
+    /// Protects this slot from eviction, once its connection has sent a request.
     pub(crate) fn keep(&self) {
         let mut taken = self.places.taken();
         if let Some(entry) = taken.entries.iter_mut().find(|entry| entry.number == self.number) {
@@ -110,7 +111,7 @@ mod tests {
         [10, 0, 0, last].into()
     }
 
-    /// Whether it was told to go.
+    /// Whether the connection was evicted.
     async fn is_told(leave: &Notify) -> bool {
         tokio::time::timeout(std::time::Duration::ZERO, leave.notified()).await.is_ok()
     }

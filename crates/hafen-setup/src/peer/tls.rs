@@ -1,4 +1,4 @@
-//! Certificates to TLS configurations.
+//! Builds the TLS configurations from this host's certificates.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -18,22 +18,22 @@ use rustls::{
 use crate::renewal::Renewal;
 use crate::{SetupError, disk, pki};
 
-/// Requests between hosts of the cluster.
+/// ALPN of requests between members.
 pub const PEER_ALPN: &[u8] = b"hafen-peer/1";
-/// The bus's streams.
+/// ALPN of the bus's streams.
 pub const STREAM_ALPN: &[u8] = b"hafen-stream/1";
-/// Consoles of machines that run on another host.
+/// ALPN of the consoles of VMs on another host.
 pub const CONSOLE_ALPN: &[u8] = b"hafen-console/1";
-/// A host that has a token and no certificate.
+/// ALPN of a joining host, which has a token and no certificate.
 pub const JOIN_ALPN: &[u8] = b"hafen-join/1";
 
-/// This host's certificate and key, and the authorities that it trusts.
+/// This host's certificate and key, and the CAs that it trusts.
 #[derive(Debug)]
 pub struct Credentials {
     folder: PathBuf,
-    /// The one that signed this host's certificate.
+    /// The CA that signed this host's certificate.
     authority: CertificateDer<'static>,
-    /// The other one, while the authority is being renewed.
+    /// The second trusted CA, during a renewal.
     other_authority: Option<CertificateDer<'static>>,
     host: CertificateDer<'static>,
     key: PrivateKeyDer<'static>,
@@ -41,10 +41,11 @@ pub struct Credentials {
 }
 
 impl Credentials {
-    /// Those in a folder.
+    /// Loads the credentials from a folder.
     ///
     /// # Errors
-    /// When a file is missing or holds something else.
+    ///
+    /// A file is missing or invalid.
     pub fn load(folder: &Path) -> Result<Self, SetupError> {
         let read = |name: &str| {
             disk::read_optional(&folder.join(name))?.ok_or_else(|| {
@@ -77,7 +78,7 @@ impl Credentials {
         Ok(Self { folder: folder.to_owned(), authority, other_authority, host, key, id })
     }
 
-    /// The same host under another CA, with a key that is not stored.
+    /// Returns credentials for the same host under another CA, with a temporary key.
     pub(crate) fn under(self, authority: &pki::Authority, name: &str) -> Result<Self, SetupError> {
         let key = pki::HostKey::generate()?;
         let host = authority.sign(&key.request(name)?, name, self.id)?;
@@ -90,7 +91,7 @@ impl Credentials {
         })
     }
 
-    /// This host's number.
+    /// This host's node ID.
     pub fn id(&self) -> u32 {
         self.id
     }
@@ -110,7 +111,7 @@ impl Credentials {
             .map_err(unusable)
     }
 
-    /// For connections that this host makes to members.
+    /// Returns the TLS configuration for connections to members.
     pub(crate) fn client(&self, alpn: &[u8]) -> Result<Arc<ClientConfig>, SetupError> {
         let mut config = ClientConfig::builder_with_provider(provider())
             .with_protocol_versions(&[&rustls::version::TLS13])
@@ -122,15 +123,15 @@ impl Credentials {
         Ok(Arc::new(config))
     }
 
-    /// For calls to the remote node whose certificate has this SHA-256.
+    /// Returns the TLS configuration for calls to the remote node whose certificate has this SHA-256.
     pub(crate) fn remote_client(&self, certificate: &str) -> Result<Arc<ClientConfig>, SetupError> {
         let mut config = ClientConfig::clone(&*self.client(crate::remote::ALPN)?);
         config.dangerous().set_certificate_verifier(Arc::new(Pinned::Own(certificate.to_owned())));
         Ok(Arc::new(config))
     }
 
-    /// For connections that this host accepts. A client may come without a certificate (to join); what it wants decides
-    /// whether that will do.
+    /// Returns the TLS configuration for incoming connections. A client certificate is optional here, because a joining host has
+    /// none. The listener requires one for every other protocol.
     fn server(&self) -> Result<Arc<ServerConfig>, SetupError> {
         let verifier = self.verifier()?;
         let chain = vec![self.host.clone(), self.authority.clone()];
@@ -146,7 +147,7 @@ impl Credentials {
     }
 }
 
-/// What this host shows at its port, and whom it trusts there; read again when the files have changed.
+/// The peer port's certificate and trusted CAs. They are reloaded when their files change.
 pub(super) struct Identity {
     folder: PathBuf,
     current: Mutex<Current>,
@@ -154,13 +155,13 @@ pub(super) struct Identity {
 
 struct Current {
     files: Vec<FileMark>,
-    /// Counts how often the files were read.
+    /// A counter that each reload increments.
     reading: u64,
     server: Arc<ServerConfig>,
     verifier: Arc<dyn ClientCertVerifier>,
 }
 
-/// By these one sees that a file was replaced: inode, length, time of its last change.
+/// Detects that a file was replaced: inode, size, and mtime in seconds and nanoseconds.
 type FileMark = Option<(u64, u64, i64, i64)>;
 
 fn marks(folder: &Path) -> Vec<FileMark> {
@@ -176,7 +177,7 @@ fn marks(folder: &Path) -> Vec<FileMark> {
 impl Identity {
     pub(super) fn new(credentials: &Credentials) -> Result<Self, SetupError> {
         let (server, verifier) = (credentials.server()?, credentials.verifier()?);
-        // Without marks: the files may have changed since the credentials were read.
+        // No marks, to force a reload: the files may have changed since the credentials were read.
         let current = Current { files: Vec::new(), reading: 0, server, verifier };
         Ok(Self { folder: credentials.folder.clone(), current: Mutex::new(current) })
     }
@@ -186,7 +187,7 @@ impl Identity {
         let files = marks(&self.folder);
         if files != current.files {
             let read = Credentials::load(&self.folder).and_then(|new| Ok((new.server()?, new.verifier()?)));
-            // Files that are broken or half replaced change nothing; they are looked at again next time.
+            // Ignore files that are invalid or partly replaced. The next call retries.
             if let Ok((server, verifier)) = read {
                 *current = Current { files, reading: current.reading + 1, server, verifier };
             }
@@ -194,12 +195,12 @@ impl Identity {
         current
     }
 
-    /// For a new connection.
+    /// Returns the TLS configuration for a new connection.
     pub(super) fn server(&self) -> Arc<ServerConfig> {
         Arc::clone(&self.current().server)
     }
 
-    /// Whether a certificate that was good when its connection began still is. `seen` remembers for which reading of the files.
+    /// Whether the certificate of an open connection is still trusted. `seen` records the reload for which it was last verified.
     pub(super) fn trusts(&self, certificate: &CertificateDer<'_>, seen: &mut Option<u64>) -> bool {
         let (reading, verifier) = {
             let current = self.current();
@@ -213,8 +214,8 @@ impl Identity {
     }
 }
 
-/// For a host that knows only the fingerprint of the cluster's authority: nothing but the hello of TLS is sent before the
-/// server has shown an authority of that fingerprint, and a certificate signed by it.
+/// Returns the TLS configuration for a joining host, which knows only the fingerprint of the cluster's CA. Only the TLS hello is
+/// sent before the server has presented that CA, and a certificate signed by it.
 pub(crate) fn pinned_client(fingerprint: [u8; 32]) -> Result<Arc<ClientConfig>, SetupError> {
     let mut config = ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&rustls::version::TLS13])
@@ -237,12 +238,12 @@ pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-/// Whom one connection trusts.
+/// The server certificates that one connection accepts.
 #[derive(Debug)]
 enum Pinned {
-    /// Those whom the authority of this fingerprint has signed.
+    /// Any certificate signed by the CA with this fingerprint.
     Authority([u8; 32]),
-    /// Who has the certificate of this SHA-256.
+    /// Only the certificate with this SHA-256.
     Own(String),
 }
 

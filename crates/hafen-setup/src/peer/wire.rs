@@ -1,4 +1,4 @@
-//! Frames: four bytes of length, then JSON.
+//! Framing: a four-byte big-endian length, then JSON.
 
 use std::io::{self, Read, Write};
 
@@ -6,9 +6,9 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
-/// No frame is longer (8 MiB): a file of the greatest size fits.
+/// Limit of a frame's size (8 MiB), enough for the largest synchronised file.
 pub const FRAME_BYTES_MAXIMUM: usize = 8 << 20;
-/// No frame of somebody without a certificate is longer (256 KiB).
+/// Limit of a frame's size (256 KiB) for clients that are not members.
 pub(crate) const STRANGER_BYTES_MAXIMUM: usize = 256 << 10;
 
 fn length(bytes: [u8; 4], maximum: usize) -> io::Result<usize> {
@@ -42,7 +42,7 @@ pub(crate) fn write<T: Serialize>(writer: &mut impl Write, body: &T) -> io::Resu
     writer.flush()
 }
 
-/// The next frame's bytes; none at the end of the connection.
+/// Reads the next frame. Returns `None` at the end of the connection.
 pub(crate) async fn receive<R: AsyncRead + Unpin>(
     reader: &mut R,
     maximum: usize,
@@ -53,7 +53,7 @@ pub(crate) async fn receive<R: AsyncRead + Unpin>(
     }
     reader.read_exact(&mut head[1..]).await?;
     let length = length(head, maximum)?;
-    // Grows with what really comes, not with what was promised.
+    // The buffer grows with the bytes received, not with the announced length.
     let mut bytes = Vec::new();
     reader.take(length as u64).read_to_end(&mut bytes).await?;
     if bytes.len() < length {

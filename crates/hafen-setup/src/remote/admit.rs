@@ -1,4 +1,4 @@
-//! A host's part: taking a node in, telling all nodes of a new authority, taking a node out.
+//! The host's side of remote node membership: admitting a node, distributing a new CA to all nodes, and removing a node.
 
 use std::collections::BTreeSet;
 use std::thread;
@@ -18,9 +18,9 @@ use crate::request::{JoinReply, Joiner, PeerRequest};
 use crate::token::{Token, TokenStore};
 use crate::{Host, SetupError, disk, init, server};
 
-/// How long the daemon, a host or a node may take to answer.
+/// Timeout for a reply from the daemon, a host or a remote node.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// The pause between two calls.
+/// Pause between retries.
 const PAUSE: Duration = Duration::from_millis(250);
 
 fn of_daemon(error: ClientError) -> SetupError {
@@ -39,7 +39,7 @@ fn link(connection: &Connection, certificate: String) -> Link {
     Link { server: connection.server.clone(), port, certificate, ..Link::default() }
 }
 
-/// Calls a node until it answers: its service may be starting.
+/// Calls a remote node, and retries until the timeout, since its service may still be starting.
 fn tell(host: &Host, name: &str, link: &Link, call: &Call) -> Result<(), SetupError> {
     let end = Instant::now() + TIMEOUT;
     loop {
@@ -50,17 +50,19 @@ fn tell(host: &Host, name: &str, link: &Link, call: &Call) -> Result<(), SetupEr
     }
 }
 
-/// A token that admits a remote node and no host, as the line to type there.
+/// Issues a token that admits only a remote node. Returns it with the command line to run on that node.
 ///
 /// # Errors
-/// When this host is in no cluster, or the token cannot be kept.
+///
+/// This host is not in a cluster, or the token cannot be stored.
 pub fn token(host: &Host, lifetime_seconds: u64) -> Result<(Token, String), SetupError> {
     let (token, line) = init::token(host, lifetime_seconds)?;
     TokenStore::new(host.paths.tokens_dir()).limit_to_remote(&token.secret_hex())?;
     Ok((token, format!("{line} --remote")))
 }
 
-/// Answers a machine that has a good token. It first gets the authority; with `confirms` its service runs, and it is taken in.
+/// Handles a join request of a remote node with a valid token. The first request gets the CA. With `confirms`, the node's service
+/// is running, and the node is added to the configuration.
 pub(crate) fn admit(host: &Host, joiner: &Joiner, confirms: bool) -> Result<JoinReply, SetupError> {
     let name = &joiner.name;
     server::check_name(name)?;
@@ -78,7 +80,7 @@ pub(crate) fn admit(host: &Host, joiner: &Joiner, confirms: bool) -> Result<Join
     let connection = known.unwrap_or(Connection { server, ..Connection::default() });
     let certificate =
         disk::sha256_hex(&pki::certificate(joiner.certificate_request.as_bytes(), "the request")?);
-    // A node that has joined and does not answer would be fenced.
+    // Ping first: a joined node that does not answer would be fenced.
     tell(host, name, &link(&connection, certificate.clone()), &Call::Ping)?;
     let mut edits = Vec::new();
     let attribute = |attribute: &str, value: &str| Edit::NodeAttribute {
@@ -87,7 +89,7 @@ pub(crate) fn admit(host: &Host, joiner: &Joiner, confirms: bool) -> Result<Join
         value: Some(value.to_owned()),
     };
     if cib.configured_node(name).is_none() {
-        // The resource has the name as its id.
+        // The connection resource already uses the plain name as its ID.
         let xml = format!(r#"<node id="remote-{name}" uname="{name}" type="remote"/>"#);
         edits.push(Edit::Create { section: "nodes".to_owned(), xml });
     }
@@ -97,7 +99,7 @@ pub(crate) fn admit(host: &Host, joiner: &Joiner, confirms: bool) -> Result<Join
             section: "resources".to_owned(),
             xml: primitive(name, &connection.server)?,
         });
-        // Else resources would be restarted there at once.
+        // Without standby, resources would be restarted on the new node at once.
         edits.push(attribute("standby", "on"));
     }
     client.change(edits, false, &format!("{}: {name} has joined", host.name)).map_err(of_daemon)?;
@@ -105,7 +107,7 @@ pub(crate) fn admit(host: &Host, joiner: &Joiner, confirms: bool) -> Result<Join
     Ok(JoinReply::RemoteAdmitted { cluster, is_new, is_guest })
 }
 
-/// Refuses a name that something else has.
+/// Rejects a name that is taken, begins with a digit, or has the same hash as another remote node's.
 fn check_free(cib: &Cib, name: &str, is_configured: bool) -> Result<(), SetupError> {
     let is_host =
         cib.configured_node(name).is_some_and(|node| node.element().attribute("type") != Some("remote"));
@@ -122,10 +124,11 @@ fn check_free(cib: &Cib, name: &str, is_configured: bool) -> Result<(), SetupErr
     Err(SetupError::input(format!("{name} cannot join: {what}"), "Choose another one with --name"))
 }
 
-/// Refuses a new host that would start again what runs on remote nodes or in bundles.
+/// Rejects a joining host that would start a second copy of resources on remote nodes or in bundles.
 ///
 /// # Errors
-/// When it runs an older release, and the cluster has any.
+///
+/// The host runs an older release, and the cluster has remote nodes, guest nodes or bundles.
 pub fn must_manage_nodes(joiner: &Joiner, cib: &hafen_cib::Cib) -> Result<(), SetupError> {
     let is_node = |one: &hafen_cib::Element<'_>| {
         one.name() == "bundle"
@@ -147,7 +150,7 @@ pub fn must_manage_nodes(joiner: &Joiner, cib: &hafen_cib::Cib) -> Result<(), Se
     ))
 }
 
-/// A host of an older release would start again what runs on the node.
+/// Checks that all hosts manage remote nodes. One with an older release would start a second copy of the node's resources.
 fn all_hosts_serve(host: &Host) -> Result<(), SetupError> {
     let others = host.others(&host.corosync_conf()?);
     let answers = ask_all(host, &host.credentials()?, &others, &PeerRequest::ServesRemoteNodes, TIMEOUT);
@@ -173,12 +176,13 @@ fn primitive(name: &str, server: &str) -> Result<String, SetupError> {
     Ok(document.root().to_xml())
 }
 
-/// The names of the nodes that have joined, as far as this host's daemon tells.
+/// Returns the names of the joined remote nodes. Empty if this host's daemon does not answer.
 pub(crate) fn names(host: &Host) -> Vec<String> {
     configuration(host).map(|(_, cib)| joined::certificates(&cib).into_keys().collect()).unwrap_or_default()
 }
 
-/// Whether the stored configuration speaks of a node that has joined. All hosts are on when one does.
+/// Whether the stored configuration mentions a joined remote node. All hosts are up during such a join, so each has a record of
+/// it.
 fn may_have_nodes(host: &Host) -> bool {
     let mut files = std::fs::read_dir(host.paths.store_dir()).into_iter().flatten().flatten();
     files.any(|file| {
@@ -186,7 +190,7 @@ fn may_have_nodes(host: &Host) -> bool {
     })
 }
 
-/// Has all nodes but those in `without` obey the hosts of these authorities.
+/// Makes all remote nodes except those in `without` trust exactly these CAs.
 pub(crate) fn all_trust(
     host: &Host,
     without: &BTreeSet<String>,
@@ -218,10 +222,11 @@ pub(crate) fn all_trust(
     Ok(())
 }
 
-/// Takes a node that is offline out of the configuration, with its connection. False: it is no node that has joined.
+/// Removes an offline remote node and its connection from the configuration. Returns `false` if no such node has joined.
 ///
 /// # Errors
-/// When it may run something, or the configuration cannot be changed.
+///
+/// The node may run resources, or the configuration cannot be changed.
 pub fn remove(host: &Host, name: &str) -> Result<bool, SetupError> {
     let (mut client, cib) = configuration(host)?;
     let Some(node) = cib.configured_node(name).filter(|_| joined::certificates(&cib).contains_key(name))
@@ -253,7 +258,7 @@ pub fn remove(host: &Host, name: &str) -> Result<bool, SetupError> {
         None => delete(name),
     }));
     client.change(edits, false, &format!("{}: {name} was taken out", host.name)).map_err(of_daemon)?;
-    // A record of its connection would stand for a node that has not joined. There may be none.
+    // Clear the connection's history, if any. It would otherwise represent a node that has not joined.
     match client.done(Request::Cleanup { resource: name.to_owned(), host: None, failures: None }) {
         Err(error) if error.kind() != "not-found" => Err(of_daemon(error)),
         _ => Ok(true),

@@ -1,4 +1,4 @@
-//! The socket of a bundle's node. It lies in a folder that the container shares with the machine that runs it, so it needs no key.
+//! The socket of a bundle node. It is in a folder that the container shares with its host or remote node, so it needs no key.
 
 use std::fs::File;
 use std::io;
@@ -12,19 +12,16 @@ use rustix::mount::MountFlags;
 
 use crate::Paths;
 
-/// The shared folder, as the container has it.
+/// The shared folder's path inside the container.
 pub const FOLDER_INSIDE: &str = "/run/hafen-bundle";
 pub(super) const SOCKET_FILE: &str = "calls.sock";
 
-/// The shared folder, on the machine that runs the container.
+/// Returns the shared folder's path outside the container.
 pub fn folder_outside(paths: &Paths, node: &str) -> PathBuf {
     paths.run_dir().join("bundles").join(node.replace('/', "_"))
 }
 
-/// Makes the shared folder a small file system of its own. A container that fills `/run` would keep all resources of its host from starting.
-///
-/// # Errors
-/// It cannot be mounted.
+/// Mounts a small tmpfs on the shared folder. A container that fills `/run` would keep all resources of its host from starting.
 pub fn limit_folder(paths: &Paths, node: &str) -> io::Result<()> {
     let folder = folder_outside(paths, node);
     hafen_sys::closed_folder(&folder)?;
@@ -37,7 +34,7 @@ pub fn limit_folder(paths: &Paths, node: &str) -> io::Result<()> {
     Ok(rustix::mount::mount("tmpfs", &folder, "tmpfs", flags, c"size=1m,nr_inodes=64,mode=755")?)
 }
 
-/// Connects to the daemon in a container of this machine. The container owns the folder, so a link there is not followed.
+/// Connects to the daemon in a local container. The container controls the folder, so symlinks are not followed.
 pub(super) fn connect(paths: &Paths, node: &str) -> io::Result<UnixStream> {
     let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
     let file =
@@ -48,7 +45,7 @@ pub(super) fn connect(paths: &Paths, node: &str) -> io::Result<UnixStream> {
     UnixStream::connect(format!("/proc/self/fd/{}", file.as_raw_fd()))
 }
 
-/// Why a call did not reach it.
+/// Returns the error message for a container whose daemon does not answer.
 pub(super) fn silence(node: &str, error: &io::Error) -> String {
     format!("the daemon in the container of {node} does not answer: {error}")
 }

@@ -1,4 +1,4 @@
-//! `hafen join --remote`, and `hafen leave` on such a node.
+//! `hafen join --remote`, and `hafen leave` on a remote node.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, UdpSocket};
 use std::time::Duration;
@@ -13,24 +13,25 @@ use crate::services::Service;
 use crate::token::Token;
 use crate::{Host, SetupError, disk, pki, resolve, server};
 
-/// How long the host that is asked may take.
+/// Timeout for the admitting host's reply.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What came of joining.
+/// The result of a join.
 #[derive(Debug)]
 pub struct Joined {
     /// The cluster's name.
     pub cluster: String,
     /// Whether the node is new in the configuration, and so in standby.
     pub is_new: bool,
-    /// Whether the node is a virtual machine of the cluster.
+    /// Whether the node is a guest node: a VM that the cluster manages.
     pub is_guest: bool,
 }
 
-/// Makes this machine a remote node or guest node, under the name of `host`. It can be called again.
+/// Joins this system as a remote node or guest node, under the name of `host`. Safe to repeat.
 ///
 /// # Errors
-/// When the token is wrong, this machine is a host, its port is taken, or the cluster refuses.
+///
+/// The token is invalid, this system is a cluster host, the port is in use, or the cluster refuses.
 pub fn join(host: &Host, options: &Options) -> Result<Joined, SetupError> {
     let _lock = host.lock()?;
     let token: Token = options.token.parse()?;
@@ -67,7 +68,7 @@ pub fn join(host: &Host, options: &Options) -> Result<Joined, SetupError> {
     }
 }
 
-/// The address from which this machine reaches a host. Nothing is sent.
+/// Returns the local address of the route to a host. No packet is sent.
 fn own_address(host: &SocketAddr) -> Option<String> {
     let socket = if host.is_ipv4() {
         UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0))
@@ -79,7 +80,7 @@ fn own_address(host: &SocketAddr) -> Option<String> {
     Some(socket.local_addr().ok()?.ip().to_string())
 }
 
-/// This node's certificate, which is made once.
+/// Returns this node's self-signed certificate, and creates it on first use.
 fn certificate(host: &Host) -> Result<String, SetupError> {
     let folder = folder(&host.paths);
     if let Some(known) = disk::read_text_optional(&folder.join(CERTIFICATE_FILE))? {
@@ -94,10 +95,8 @@ fn certificate(host: &Host) -> Result<String, SetupError> {
     Ok(certificate.pem())
 }
 
-/// Stops the service, which waits until the cluster has moved the resources away, and deletes the key. False: this is no such node.
-///
-/// # Errors
-/// When the service does not stop.
+/// Stops the service, which waits until the cluster has moved the resources away, and deletes the key. Returns `false` if this is
+/// not a remote node.
 pub fn leave(host: &Host) -> Result<bool, SetupError> {
     if !is_remote_node(&host.paths) {
         return Ok(false);

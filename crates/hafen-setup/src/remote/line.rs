@@ -1,4 +1,4 @@
-//! A host's end of a call. It blocks.
+//! The blocking client with which a host calls a remote node.
 
 use std::io;
 use std::os::unix::net::UnixStream;
@@ -12,22 +12,23 @@ use super::{Answer, Call, container};
 use crate::peer::{PeerClient, timed_out, wire};
 use crate::{Host, SetupError, resolve};
 
-/// One call to a node.
+/// A connection for one call to a remote node.
 pub struct Line(Way);
 
 enum Way {
     Network(Box<PeerClient>),
-    /// Through a remote node to a container there, with the name of its node.
+    /// Through a remote node to one of its containers, with the bundle node's name.
     Relayed(Box<PeerClient>, String),
-    /// To a container on this host, with the name of its node.
+    /// To a container on this host, with the bundle node's name.
     Socket(UnixStream, String),
 }
 
 impl Line {
-    /// Connects to the node that has the link's certificate, and to no other; or to the node in the link's container.
+    /// Connects to the remote node that has the link's certificate, or to the bundle node in the link's container.
     ///
     /// # Errors
-    /// When nobody answers there, or somebody else does.
+    ///
+    /// The connection fails, or the server has another certificate.
     pub fn open(host: &Host, name: &str, link: &Link, timeout: Duration) -> Result<Self, SetupError> {
         if link.container.is_none() {
             return Ok(Self(Way::Network(Self::over_network(host, name, link, timeout)?)));
@@ -73,10 +74,11 @@ impl Line {
         }
     }
 
-    /// Makes the call. `reply` answers what the node asks meanwhile.
+    /// Makes the call. `reply` handles the requests that the node sends meanwhile.
     ///
     /// # Errors
-    /// When the line breaks, or the answer has not come within `timeout`.
+    ///
+    /// The connection breaks, or the final answer does not arrive within `timeout`.
     pub fn call(
         mut self,
         call: &Call,
@@ -119,7 +121,7 @@ fn silent(node: &str, error: &io::Error) -> SetupError {
     SetupError::unreachable(container::silence(node, error), "Look at the container's log")
 }
 
-/// The advice for hosts does not fit a node.
+/// Replaces an error's hint, which is written for hosts, with one for a remote node.
 fn of_node(name: &str, error: SetupError) -> SetupError {
     let SetupError::Refused { kind, what, .. } = error else { return error };
     let mend = match () {

@@ -1,7 +1,8 @@
-//! Remote nodes and guest nodes: joining, and the calls of hosts to their port.
+//! Remote nodes and guest nodes: joining, and the calls that hosts make to them.
 //!
-//! A node signs its own certificate, and the configuration holds its SHA-256. It trusts the cluster's authority, and has no key of the
-//! cluster. A call is one TLS connection: a [`Call`], any number of questions of the node with their replies, and the answer.
+//! A node has a self-signed certificate, whose SHA-256 is in the configuration. It trusts the cluster's CA, and holds none of the
+//! cluster's keys. A call is one TLS connection: a [`Call`], any number of requests from the node with their replies, and the
+//! final answer.
 
 mod admit;
 pub mod container;
@@ -23,65 +24,55 @@ pub use port::{Caller, RemotePort};
 
 use crate::Paths;
 
-/// Calls of hosts.
+/// ALPN of calls from hosts.
 pub(crate) const ALPN: &[u8] = b"hafen-remote/1";
 const KEY_FILE: &str = "key.pem";
 const CERTIFICATE_FILE: &str = "certificate.pem";
-/// The authorities whose hosts are obeyed.
+/// The CAs whose hosts may call this node.
 const AUTHORITIES_FILE: &str = "authorities.pem";
 
-/// What a host wants of a node.
+/// A host's request to a remote node.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "call")]
 pub enum Call {
-    /// Only answer.
+    /// Checks that the node answers.
     Ping,
-    /// Obey this session from now on, and no earlier one.
-    Connect {
-        /// The session.
-        session: String,
-    },
-    /// Say whether this session is still obeyed.
-    Check {
-        /// The session.
-        session: String,
-    },
-    /// This session ends.
+    /// Makes this session the current one. Earlier sessions are rejected from then on.
+    Connect { session: String },
+    /// Checks whether this session is still the current one.
+    Check { session: String },
+    /// Ends this session.
     Close {
-        /// The session.
         session: String,
-        /// Whether everything on the node has stopped.
+        /// Whether all resources on the node have stopped.
         empty: bool,
     },
-    /// Run an operation once. One with the same transition key is not run again.
+    /// Runs an operation once. One with the same transition key is not run again.
     Run {
-        /// The session.
         session: String,
         /// The operation.
         order: Box<Execute>,
     },
-    /// After the answer, this connection leads to the node in a container that runs here.
+    /// After the answer, relays this connection to the bundle node in a local container.
     Enter {
-        /// That node.
+        /// The bundle node's name.
         node: String,
     },
-    /// Obey the hosts of these authorities, and no others.
+    /// Replaces the set of trusted CAs.
     Trust {
         /// Their certificates, as PEM.
         authorities: String,
     },
 }
 
-/// What a node says in a call.
+/// A remote node's message during a call.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "answer")]
 pub enum Answer {
-    /// An agent or a user there asks the cluster. The host replies, and the call goes on.
+    /// A request to the cluster from an agent or a user on the node. The host replies, and the call continues.
     Question {
-        /// What is asked.
         request: Request,
     },
-    /// Done.
     Done,
     /// The operation has ended.
     Ended {
@@ -89,16 +80,15 @@ pub enum Answer {
         rc: i32,
         /// Pacemaker's `op-status`.
         op_status: i32,
-        /// The agent's reason.
+        /// The agent's exit reason.
         reason: String,
-        /// The end of what it wrote.
+        /// The tail of the agent's output.
         output: String,
     },
-    /// The node does not obey this session.
+    /// The session is not the node's current one.
     Disowned,
-    /// Not now.
+    /// The node cannot handle the call at present.
     Refused {
-        /// Why.
         why: String,
     },
 }
@@ -107,7 +97,7 @@ fn folder(paths: &Paths) -> PathBuf {
     paths.at("/etc/hafen/remote")
 }
 
-/// Whether this machine is a remote node or guest node of a cluster.
+/// Whether this system is a remote node or guest node of a cluster.
 pub fn is_remote_node(paths: &Paths) -> bool {
     folder(paths).join(AUTHORITIES_FILE).exists()
 }

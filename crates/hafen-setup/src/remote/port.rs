@@ -1,4 +1,4 @@
-//! A node's port: only hosts of its cluster get through.
+//! The listening port of a remote node. It accepts only the hosts of its cluster.
 
 use std::fmt::Debug;
 use std::fs::{self, Permissions};
@@ -27,17 +27,17 @@ use crate::peer::tls::{provider, unusable};
 use crate::peer::wire::{self, FRAME_BYTES_MAXIMUM};
 use crate::{Paths, SetupError, disk, pki};
 
-/// Places for connections that have not shown a certificate yet.
+/// Limits of unauthenticated connections.
 const ROOM: Room = Room { total: 256, each: 64 };
-/// How long a handshake with its call, or a frame, may take.
+/// Timeout for the handshake and the call together, and for each later frame.
 const PATIENCE: Duration = Duration::from_secs(20);
-/// The wait when the system has no room for a connection.
+/// Pause after a failed `accept`, such as when the system is out of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// The open port.
+/// The listening port.
 #[derive(Debug)]
 pub struct RemotePort {
-    /// The calls of hosts.
+    /// Incoming calls.
     pub calls: mpsc::Receiver<(Call, Caller)>,
     folder: PathBuf,
 }
@@ -45,7 +45,7 @@ pub struct RemotePort {
 /// A host that waits for its answer.
 #[derive(Debug)]
 pub struct Caller {
-    /// Counts connections in the order in which they were accepted.
+    /// A sequence number, in the order in which connections were accepted.
     pub number: u64,
     stream: Box<dyn Stream>,
 }
@@ -54,10 +54,11 @@ trait Stream: AsyncRead + AsyncWrite + Unpin + Send + Debug {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send + Debug> Stream for T {}
 
 impl RemotePort {
-    /// Listens on all addresses, as a task of the current runtime.
+    /// Listens on all addresses, in a task of the current runtime.
     ///
     /// # Errors
-    /// When this machine has joined no cluster, or the port is taken.
+    ///
+    /// This node has not joined a cluster, or the port is in use.
     pub async fn open(paths: &Paths, port: u16) -> Result<Self, SetupError> {
         if !super::is_remote_node(paths) {
             let mend = "Run `hafen token --remote` on a host, and type its line here";
@@ -75,10 +76,11 @@ impl RemotePort {
         Ok(Self { calls, folder })
     }
 
-    /// Listens in a bundle's container, for the machine that runs it.
+    /// Listens on a Unix socket in a bundle's container, for calls from outside it.
     ///
     /// # Errors
-    /// When the shared folder is not there.
+    ///
+    /// The shared folder is missing.
     pub fn open_in_container(paths: &Paths) -> Result<Self, SetupError> {
         let socket = paths.at(container::FOLDER_INSIDE).join(container::SOCKET_FILE);
         let _ = fs::remove_file(&socket);
@@ -92,10 +94,11 @@ impl RemotePort {
         Ok(Self { calls, folder: super::folder(paths) })
     }
 
-    /// From now on the hosts of these authorities are obeyed.
+    /// Replaces the trusted CAs for new connections.
     ///
     /// # Errors
-    /// When they are no certificates, or cannot be written.
+    ///
+    /// The text has no valid certificates, or cannot be written.
     pub fn trust(&self, authorities: &str) -> Result<(), SetupError> {
         roots(authorities.as_bytes())?;
         disk::write_whole(&self.folder.join(AUTHORITIES_FILE), authorities.as_bytes(), 0o644)
@@ -110,7 +113,7 @@ fn roots(pem: &[u8]) -> Result<RootCertStore, SetupError> {
     if roots.is_empty() { Err(unusable("there is no authority")) } else { Ok(roots) }
 }
 
-/// Read for each connection: the authorities change when they are renewed.
+/// Builds the TLS configuration. It is read for each connection, because a renewal changes the CAs.
 fn server(folder: &Path) -> Result<Arc<ServerConfig>, SetupError> {
     let read = |name| disk::read(&folder.join(name));
     let roots = Arc::new(roots(&read(AUTHORITIES_FILE)?)?);
@@ -183,16 +186,13 @@ impl Caller {
         timeout(PATIENCE, wire::send(&mut self.stream, &wire::encode(answer)?)).await?
     }
 
-    /// Asks the cluster through this host.
-    ///
-    /// # Errors
-    /// When the line breaks.
+    /// Sends a request to the cluster through the calling host.
     pub async fn ask(&mut self, request: Request) -> io::Result<Reply> {
         self.send(&Answer::Question { request }).await?;
         self.receive().await
     }
 
-    /// Joins the host with the node in a container of this machine, until one of them hangs up.
+    /// Relays between the host and the bundle node in a local container, until the connection closes.
     pub async fn lead_into(mut self, node: String) {
         let socket = container::connect(&Paths::default(), &node);
         match socket
@@ -206,7 +206,7 @@ impl Caller {
         }
     }
 
-    /// Ends the call. A host that does not hear it calls again.
+    /// Sends the final answer. Errors are ignored, since a host that misses it calls again.
     pub async fn answer(mut self, answer: &Answer) {
         let _ = self.send(answer).await;
     }

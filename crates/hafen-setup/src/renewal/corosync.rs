@@ -47,14 +47,14 @@ pub enum KeyStep {
     Finish,
 }
 
-/// What became of Corosync's key.
+/// The result of renewing Corosync's key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum KeyOutcome {
-    /// All hosts use a new one.
+    /// All hosts use a new key.
     Renewed,
     /// The cluster does not authenticate its messages.
     Unused,
-    /// corosync.conf has a `key` or `keyfile` of the administrator's.
+    /// The administrator has set a custom `key` or `keyfile` in corosync.conf.
     Custom,
 }
 
@@ -62,7 +62,7 @@ fn staged_path(key: &[u8]) -> String {
     format!("{STAGED}{}", &disk::sha256_hex(key)[..16])
 }
 
-/// The staged key that a configuration uses.
+/// Returns the path of the staged key, if this configuration uses one.
 pub(super) fn staged(conf: &CorosyncConf) -> Option<&str> {
     conf.value("totem", "keyfile").filter(|path| path.starts_with(STAGED))
 }
@@ -82,7 +82,7 @@ fn is_reload_missing(host: &Host) -> bool {
         })
 }
 
-/// A daemon's watch for a staged key that was committed but not loaded.
+/// Lets a daemon detect a staged key that was committed but not loaded.
 #[derive(Debug, Default)]
 pub struct SwitchWatch {
     missing_since: Option<Instant>,

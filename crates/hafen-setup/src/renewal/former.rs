@@ -1,7 +1,8 @@
-//! What a renewal keeps for former hosts.
+//! The retired CAs and the names of former hosts, kept for renewals.
 //!
-//! A host that was removed while it was off must learn that when it returns, or it could run resources a second time (see [`crate::offer`]).
-//! It knows only the old CA. So the members keep retired CAs and use them to send offers. No member accepts a connection by one.
+//! A host that was removed while it was off must learn that when it returns, or it could run resources a second time (see
+//! [`crate::offer`]). It knows only the old CA. So the members keep retired CAs and use them to send offers. No member accepts a
+//! connection authenticated by a retired CA.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -25,7 +26,7 @@ const RETIRED_MAXIMUM: usize = 32;
 pub struct Retired {
     certificate: String,
     key: String,
-    /// When, in seconds since the Unix epoch. The oldest is dropped first.
+    /// The time of the renewal, in seconds since the Unix epoch. The oldest CA is dropped first.
     retired_seconds: u64,
 }
 

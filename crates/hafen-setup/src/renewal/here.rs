@@ -1,7 +1,8 @@
-//! The steps of a renewal on this host.
+//! The local steps of a CA renewal.
 //!
-//! `renewal.json` says how far this host is, and holds all that the next step needs. It is written and removed as a whole, and
-//! counts before the other files of its folder: killed anywhere, this host has certificates that work.
+//! `renewal.json` records this host's progress, and holds everything that the next step needs. It is written and removed
+//! atomically, and takes precedence over the other files in its folder. So the host has working certificates wherever it is
+//! interrupted.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -15,21 +16,21 @@ use crate::pki::{self, Authority, HostKey};
 use crate::request::{RenewalState, RenewalStep, RenewalUnderWay};
 use crate::{SetupError, agreed, disk};
 
-/// A renewal that got no further for so long belongs to a command that died.
+/// Time without progress after which a renewal counts as abandoned by its command.
 const STEP_MAXIMUM: Duration = Duration::from_secs(60);
 
-/// A renewal of the cluster's authority, as it stands on this host.
+/// This host's state of a CA renewal.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Renewal {
-    /// The certificate of the new authority, as PEM.
+    /// The new CA's certificate, as PEM.
     pub(crate) authority: String,
-    /// Its key.
+    /// The new CA's key.
     pub(crate) authority_key: String,
-    /// This host's certificate by it.
+    /// This host's certificate, signed by the new CA.
     pub(crate) certificate: String,
-    /// The certificate of the authority that it replaces.
+    /// The old CA's certificate.
     pub(crate) old_authority: String,
-    /// Whether this host shows its new certificate; until then it only trusts the new authority.
+    /// Whether this host presents its new certificate. Until then it trusts the new CA, but presents the old certificate.
     pub(crate) in_use: bool,
 }
 
@@ -39,10 +40,7 @@ fn hex(certificate_pem: &str, file: &str) -> Result<String, SetupError> {
 }
 
 impl Renewal {
-    /// The renewal that is under way in this folder of certificates.
-    ///
-    /// # Errors
-    /// When it cannot be read.
+    /// Loads the renewal in progress from a PKI folder, if there is one.
     pub(crate) fn load(folder: &Path) -> Result<Option<Self>, SetupError> {
         let path = folder.join(pki::RENEWAL_FILE);
         let Some(bytes) = disk::read_optional(&path)? else { return Ok(None) };
@@ -63,7 +61,7 @@ impl Renewal {
         hex(&self.authority, pki::RENEWAL_FILE)
     }
 
-    /// Puts the new files in place of the old ones.
+    /// Replaces the old CA and host certificate with the new ones.
     fn install(&self, host: &Host, folder: &Path) -> Result<(), SetupError> {
         disk::write_whole(&folder.join(pki::CA_FILE), self.authority.as_bytes(), 0o644)?;
         disk::write_whole(&folder.join(pki::CA_KEY_FILE), self.authority_key.as_bytes(), 0o600)?;
@@ -78,7 +76,7 @@ impl Renewal {
     }
 }
 
-/// How far this host is.
+/// Returns this host's progress.
 pub(crate) fn state(host: &Host) -> Result<RenewalState, SetupError> {
     let folder = host.pki_dir()?;
     let renewal = Renewal::load(&folder)?;
@@ -98,10 +96,7 @@ pub(crate) fn is_under_way(host: &Host) -> Result<bool, SetupError> {
     Ok(Renewal::load(&host.pki_dir()?)?.is_some())
 }
 
-/// Nobody joins while the authority or Corosync's key is being renewed: a new host would miss a step.
-///
-/// # Errors
-/// When it is.
+/// Rejects a join while the CA or Corosync's key is being renewed, because the new host would miss a step.
 pub(crate) fn must_not_run(host: &Host) -> Result<(), SetupError> {
     let cause = if is_under_way(host)? {
         "the certificates of the cluster are being renewed"
@@ -116,10 +111,11 @@ pub(crate) fn must_not_run(host: &Host) -> Result<(), SetupError> {
     ))
 }
 
-/// Does one step. Done already, it does nothing.
+/// Runs one step. Repeating a step is harmless.
 ///
 /// # Errors
-/// When the step before is missing, or another renewal is under way.
+///
+/// The previous step is missing, or another renewal is in progress.
 pub(crate) fn step(host: &Host, step: &RenewalStep) -> Result<(), SetupError> {
     let folder = host.pki_dir()?;
     match step {
@@ -134,7 +130,7 @@ pub(crate) fn step(host: &Host, step: &RenewalStep) -> Result<(), SetupError> {
                 renewal.in_use = true;
                 renewal.save(&folder)?;
             }
-            // Tokens hold the fingerprint of the old authority.
+            // Tokens contain the old CA's fingerprint.
             disk::remove_folder(&host.paths.tokens_dir())?;
             renewal.install(host, &folder)
         }
@@ -154,7 +150,7 @@ fn trust(host: &Host, folder: &Path, new: &Authority) -> Result<(), SetupError> 
     let wanted = hex(new.certificate_pem(), pki::CA_FILE)?;
     if let Some(earlier) = Renewal::load(folder)? {
         if earlier.fingerprint()? == wanted {
-            // Its time begins anew.
+            // Rewrite the file to restart the `STEP_MAXIMUM` timeout.
             return earlier.save(folder);
         }
         let changed = fs::metadata(folder.join(pki::RENEWAL_FILE)).and_then(|metadata| metadata.modified());
@@ -173,7 +169,7 @@ fn trust(host: &Host, folder: &Path, new: &Authority) -> Result<(), SetupError> 
     renewal_by(host, folder, new, &old)?.save(folder)
 }
 
-/// This host's certificate by the new authority, and what else the next steps need.
+/// Signs this host's certificate with the new CA, and builds the state for the next steps.
 fn renewal_by(host: &Host, folder: &Path, new: &Authority, old: &Authority) -> Result<Renewal, SetupError> {
     let key = disk::read_text_optional(&folder.join(pki::HOST_KEY_FILE))?.unwrap_or_default();
     let request = HostKey::from_pem(key).request(&host.name)?;
@@ -186,7 +182,7 @@ fn renewal_by(host: &Host, folder: &Path, new: &Authority, old: &Authority) -> R
     })
 }
 
-/// The renewal that a step belongs to; none where this host has done all steps.
+/// Returns the renewal that a step belongs to, or `None` if this host has completed it.
 fn expected(host: &Host, folder: &Path, authority: &str) -> Result<Option<Renewal>, SetupError> {
     if let Some(renewal) = Renewal::load(folder)? {
         return if renewal.fingerprint()? == authority { Ok(Some(renewal)) } else { Err(not_ready(host)) };
@@ -202,10 +198,7 @@ fn not_ready(host: &Host) -> SetupError {
     )
 }
 
-/// All steps at once: this host was off while the others did them.
-///
-/// # Errors
-/// When its files cannot be replaced.
+/// Runs all steps at once, on a host that was off during the renewal.
 pub(crate) fn catch_up(host: &Host, authority: String, authority_key: String) -> Result<(), SetupError> {
     let folder = host.pki_dir()?;
     let new = Authority::from_pem(authority, authority_key, &folder)?;

@@ -1,11 +1,12 @@
-//! `hafen pki renew`: a new authority on all hosts while the cluster runs, so that the key of the old one admits nobody.
+//! `hafen pki renew`: replaces the CA on all hosts while the cluster runs, so that the old CA's key grants no access.
 //!
-//! 1. Every host trusts both authorities, and makes itself a certificate by the new one (`Trust`).
-//! 2. Every host shows its new certificate (`Use`).
-//! 3. Every host trusts the new authority only (`Finish`).
+//! - `Trust`: every host trusts both CAs, and signs its own certificate with the new one.
+//! - `Use`: every host presents its new certificate.
+//! - `Finish`: every host trusts only the new CA.
 //!
-//! A step begins when all hosts have done the one before: hosts that are one step apart know each other. Killed anywhere, the
-//! next run completes it. It then renews once more, since a host that was removed meanwhile may hold the new key.
+//! A step begins when all hosts have completed the previous one. Hosts that are one step apart can authenticate each other. The
+//! next run completes an interrupted renewal. It then renews once more, since a host that was removed meanwhile may hold the new
+//! key.
 
 pub mod corosync;
 pub(crate) mod former;
@@ -23,23 +24,24 @@ use crate::pki::Authority;
 use crate::request::{PeerReply, PeerRequest, RenewalState, RenewalStep, RenewalUnderWay};
 use crate::{SetupError, disk, remote};
 
-/// How long a host may take for one step.
+/// Timeout for one step on one host.
 const STEP_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What came of it.
+/// The result of a renewal.
 #[derive(Debug)]
 pub struct Report {
-    /// Hosts with new certificates, this one among them.
+    /// The hosts with new certificates, including this one.
     pub hosts: Vec<String>,
     /// Whether an earlier run had been interrupted.
     pub was_interrupted: bool,
 }
 
-/// Renews the authority and all certificates on all hosts but those in `without`.
+/// Renews the CA and all certificates on all hosts except those in `without`.
 ///
 /// # Errors
-/// When a host does not answer or runs an older version: nothing is changed then. When a host is lost on the way, all hosts
-/// still know each other, and the next run completes it.
+///
+/// If a host does not answer or runs an older version at the start, nothing is changed. If a host is lost later, all hosts can
+/// still authenticate each other, and the next run completes the renewal.
 pub fn renew(host: &Host, without: &BTreeSet<String>) -> Result<Report, SetupError> {
     let _lock = host.lock()?;
     let conf = host.corosync_conf()?;
@@ -64,7 +66,7 @@ pub fn renew(host: &Host, without: &BTreeSet<String>) -> Result<Report, SetupErr
     Ok(Report { hosts, was_interrupted: earlier.is_some() })
 }
 
-/// How far each host is.
+/// Collects each host's progress.
 fn survey(host: &Host, others: &[NodeEntry]) -> Result<BTreeMap<String, RenewalState>, SetupError> {
     let mut states = BTreeMap::from([(host.name.clone(), state(host)?)]);
     for (name, answer) in ask_all(host, &host.credentials()?, others, &PeerRequest::Renewal, STEP_TIMEOUT) {
@@ -101,7 +103,7 @@ fn must_answer(name: &str, error: &SetupError) -> SetupError {
     )
 }
 
-/// The renewal that an earlier run left, if any: of several the one that hosts use already.
+/// Returns the renewal that an earlier run left, if any. Of several, it prefers one that is already in use.
 fn under_way(states: &BTreeMap<String, RenewalState>) -> Result<Option<RenewalUnderWay>, SetupError> {
     let all = states.values().filter_map(|state| state.under_way.clone());
     Ok(all.max_by_key(|one| (one.in_use, disk::sha256_hex(one.authority.as_bytes()))))
@@ -117,13 +119,14 @@ fn carry_out(
     let fingerprint = disk::sha256_hex(&crate::pki::certificate(authority.as_bytes(), "the new authority")?);
     let trust =
         RenewalStep::Trust { authority: authority.to_owned(), authority_key: authority_key.to_owned() };
-    // Hosts show the old certificate or the new one until all have finished.
+    // Remote nodes must trust both CAs: hosts present either certificate until all have finished.
     let old = disk::read_text_optional(&host.pki_dir()?.join(crate::pki::CA_FILE))?.unwrap_or_default();
     remote::all_trust(host, without, &(old + authority))?;
-    // Here first: a request of a killed run can reach its host after the next run's survey, which must know of it all the same.
+    // This host goes first. A killed run's request can reach a peer after the next run's survey, which must still find this
+    // renewal.
     step(host, &trust)?;
     everywhere(host, others, &trust)?;
-    // From now on nobody can join; who has joined while this began would be left out.
+    // No host can join from here on. One that joined while the renewal began would be left out.
     if host.corosync_conf()?.nodes() != conf.nodes() {
         return Err(SetupError::conflict(
             "the hosts of the cluster have changed meanwhile",
@@ -135,7 +138,7 @@ fn carry_out(
     remote::all_trust(host, without, authority)
 }
 
-/// Has all hosts do a step, this one last.
+/// Runs a step on all hosts, on this one last.
 fn everywhere(host: &Host, others: &[NodeEntry], wanted: &RenewalStep) -> Result<(), SetupError> {
     let request = PeerRequest::Renew { step: wanted.clone() };
     let answers = ask_all(host, &host.credentials()?, others, &request, STEP_TIMEOUT);

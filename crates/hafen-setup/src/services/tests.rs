@@ -1,4 +1,4 @@
-//! Corosync's tools when they hang or are refused.
+//! Tests of retrying Corosync's tools when they hang or Corosync is busy.
 
 use super::*;
 

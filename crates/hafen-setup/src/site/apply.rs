@@ -1,6 +1,6 @@
-//! `hafen site apply`: stage after stage, host after host.
+//! `hafen site apply`: applies a site file stage by stage, one host at a time.
 //!
-//! Nothing records how far it has come. The plan is made from what the hosts have, so the next apply finds what is left.
+//! Progress is not recorded. The plan is computed from the hosts' current state, so the next apply finds the remaining work.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -17,11 +17,11 @@ use super::{Answer, Order, Question, Survey, ask, ask_all, steps};
 use crate::{Host, SetupError, running};
 
 const DAEMON_TIMEOUT: Duration = Duration::from_secs(30);
-/// A host that changes its network, or boots after a reset, answers again within this time.
+/// Timeout for a host to answer again after a network change or a reset.
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(600);
-/// LUNs and multipath devices appear within this time.
+/// Timeout for LUNs and multipath devices to appear.
 const APPEAR_TIMEOUT: Duration = Duration::from_secs(30);
-/// A host that has come back can take resources within this time. Attributes such as `pingd` come late.
+/// Timeout for the SAN, or a host that has rejoined, to become ready. Attributes such as `pingd` are set late.
 const READY_TIMEOUT: Duration = Duration::from_secs(90);
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -29,13 +29,13 @@ fn refused(failure: Failure) -> SetupError {
     SetupError::state(failure.to_string(), "")
 }
 
-/// The cluster, by this host's daemon.
+/// Connects to the cluster through the local daemon.
 pub fn cluster(host: &Host) -> Result<Cluster, SetupError> {
     let client = Client::connect(&host.paths.daemon_socket(), DAEMON_TIMEOUT);
     Ok(Cluster::of_daemon(client.map_err(|error| SetupError::unreachable(error.to_string(), ""))?))
 }
 
-/// Waits for the end of a host's change of its network. Returns why it failed, if it did.
+/// Waits until a host's network change has ended. Returns the cause if the change failed.
 fn await_change(host: &Host, name: &str) -> Result<Option<String>, SetupError> {
     let (waiting, began) = (Waiting::new(name), Instant::now());
     let mut heard = began;
@@ -59,7 +59,7 @@ fn await_change(host: &Host, name: &str) -> Result<Option<String>, SetupError> {
     }
 }
 
-/// Waits for the hosts that an earlier apply has left in the middle of a change.
+/// Waits for the hosts that an earlier apply left in the middle of a network change.
 pub fn await_changes(host: &Host, tell: &mut dyn FnMut(&str)) -> Result<(), SetupError> {
     for (name, answer) in ask_all(host, &Question::Progress(None))? {
         if answer.map_or_else(
@@ -76,29 +76,28 @@ pub fn await_changes(host: &Host, tell: &mut dyn FnMut(&str)) -> Result<(), Setu
     Ok(())
 }
 
-/// An apply of a site.
+/// One run of applying a site file.
 pub struct Apply<'a> {
-    /// This host.
     pub host: &'a Host,
-    /// What the hosts are to have.
+    /// The desired state.
     pub site: &'a Site,
     /// The LUNs whose content may be destroyed.
     pub erase: &'a [String],
-    /// Whether what was written by hand may be lost.
+    /// Whether manual edits of files may be overwritten.
     pub overwrite: bool,
-    /// Who applies it, for the history.
+    /// The author of the change, for the history.
     pub origin: String,
 }
 
 impl Apply<'_> {
-    /// Asks all hosts, and compares.
+    /// Collects the facts of all hosts, and compares them with the site file.
     pub fn plan(&self) -> Result<Plan, SetupError> {
         let mut hosts = Survey::take(self.host, Some(self.site))?.complete()?;
         hosts.iter_mut().for_each(|facts| facts.level = facts.level.min(hafen_site::facts::LEVEL));
         Ok(hafen_site::plan(self.site, &hosts, &cluster(self.host)?.cib(false).map_err(refused)?, self.erase))
     }
 
-    /// Refuses a plan with errors, or one that overwrites without permission.
+    /// Rejects a plan that has errors, or that would overwrite manual edits without permission.
     pub fn admit(&self, plan: &Plan) -> Result<(), SetupError> {
         if plan.findings.has_errors() {
             return Err(SetupError::input(plan.findings.to_string(), ""));
@@ -114,7 +113,7 @@ impl Apply<'_> {
         }
     }
 
-    /// Carries a plan out, and makes the site the cluster's.
+    /// Executes a plan, then stores the site file in the cluster's configuration. `tell` gets progress messages.
     pub fn run(&self, mut plan: Plan, tell: &mut dyn FnMut(&str)) -> Result<(), SetupError> {
         let leavers = plan.works.iter().filter(|(.., work)| !work.restarts.is_empty());
         let announced =
@@ -152,7 +151,7 @@ impl Apply<'_> {
             }
             self.configure(|cib| pools::add_locks(self.site, cib).map(drop))?;
             self.await_resources()?;
-            // Whatever was on a LUN a moment ago counts.
+            // Plan again, so that the volume groups are created only after a fresh check of the LUNs' content.
             plan = self.plan()?;
             self.admit(&plan)?;
         }
@@ -168,13 +167,13 @@ impl Apply<'_> {
         })
     }
 
-    /// Has all hosts log why one is about to leave. That is worth no failure.
+    /// Sets or clears the attribute that makes all hosts log why a host is about to leave. Errors are ignored.
     fn announce(&self, name: &str, origin: Option<&str>) {
         let attribute = Transient { host: Some(name), name: CHANGING, value: origin, ..Transient::default() };
         let _ = cluster(self.host).map(|mut cluster| cluster.set_transient(&attribute));
     }
 
-    /// The plan once no host waits for the SAN in a stage.
+    /// Plans again until no host's work in this stage waits for the SAN.
     fn ready(&self, stage: Stage, mut plan: Plan) -> Result<Plan, SetupError> {
         let (end, mut was_last) = (Instant::now() + READY_TIMEOUT, false);
         while let Some((_, host, work)) = plan.works.iter().find(|(of, _, work)| *of == stage && work.waits) {
@@ -213,11 +212,11 @@ impl Apply<'_> {
         }
     }
 
-    /// The plan once the hosts show what a stage did.
+    /// Plans again until the hosts' facts show that this stage is complete.
     fn plan_after(&self, stage: Stage) -> Result<Plan, SetupError> {
         let end = Instant::now() + APPEAR_TIMEOUT;
         loop {
-            // On a busy host one look can outlast the time, and shows what was there when it began.
+            // Check the deadline before planning. On a busy host one survey can outlast it, and shows the state at its start.
             let is_last = Instant::now() > end;
             let plan = self.plan()?;
             let left = plan.works.iter().find(|(of, ..)| *of <= stage);
@@ -253,13 +252,13 @@ impl Apply<'_> {
             .map_err(refused)
     }
 
-    /// The status, once the cluster has nothing left to do.
+    /// Waits until the cluster is idle, and returns its status.
     fn settled(&self) -> Result<StatusReport, SetupError> {
         let (_waiting, end) = (Waiting::new("the cluster to settle"), Instant::now() + CHANGE_TIMEOUT);
         let (away, mut heard) = (Instant::now() + DAEMON_TIMEOUT, Instant::now());
         loop {
             let status = running::status(self.host);
-            // A busy host misses an answer now and then.
+            // A busy host occasionally misses a reply, so only a long silence is an error.
             if status.as_ref().is_some_and(|one| one.transition.is_some() || one.quorate) {
                 heard = Instant::now();
             }
@@ -284,7 +283,7 @@ impl Apply<'_> {
         }
     }
 
-    /// A host may only leave a cluster that has all others, and that moves its VMs.
+    /// Checks that a host may leave: all hosts are online or in standby, and maintenance mode is off, so that its VMs are moved.
     fn must_be_whole(&self) -> Result<(), SetupError> {
         let is_off = cluster(self.host)?.cib(false).map_err(refused)?.property_boolean("maintenance-mode");
         if is_off {
@@ -302,7 +301,7 @@ impl Apply<'_> {
         }
     }
 
-    /// What could run nowhere while a host is away.
+    /// Returns the resources that could not run anywhere while `host` is away.
     fn stranded_by(&self, host: &str) -> Result<Vec<Idle>, SetupError> {
         let ((), preview) = cluster(self.host)?
             .forecast(|draft| draft.set_host_mode(&[host], HostMode::Standby))
@@ -310,7 +309,7 @@ impl Apply<'_> {
         Ok(preview.leaves_nowhere().cloned().collect())
     }
 
-    /// A host does not leave if that would stop something of which the plan has not said so.
+    /// Waits until a host can leave without stopping any resource beyond those that the plan announced.
     fn await_room(&self, host: &str, announced: &[Idle]) -> Result<(), SetupError> {
         let (_waiting, end) = (
             Waiting::new(format!("the other hosts to be ready for what {host} runs")),
@@ -333,7 +332,7 @@ impl Apply<'_> {
         }
     }
 
-    /// Refuses where a pool or a lock manager has failed.
+    /// Waits until the cluster is idle. Fails if a pool, SAN or lock manager resource failed to start or promote.
     fn await_resources(&self) -> Result<(), SetupError> {
         let is_ours = |id: &str| {
             id.starts_with("pool-")

@@ -1,4 +1,7 @@
-//! This host's iSCSI sessions and SCSI disks.
+//! Inspects this host's iSCSI sessions and SCSI disks, without changing them.
+//!
+//! The plan uses a disk's content to decide whether it may be overwritten. So a disk counts as empty only if it has no known
+//! signature and begins with zeros. Otherwise an apply could destroy data of an unknown format.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, OpenOptions};
@@ -14,11 +17,11 @@ use hafen_site::facts::{Content, Disk, Facts};
 use super::gather::{entries, name_of, printed, text};
 use crate::services;
 
-/// So much of a disk without a signature must be zeros for it to count as empty.
+/// Number of leading bytes that must be zero for a disk without a signature to count as empty.
 const HEAD_BYTES: u64 = 4 << 20;
-/// What `udevadm settle` allows by default.
+/// The default timeout of `udevadm settle`.
 const UDEV_TIMEOUT: Duration = Duration::from_secs(120);
-/// Reads LVM's metadata whether or not lvmlockd runs.
+/// Options for reading LVM's metadata whether or not lvmlockd runs.
 const UNLOCKED: &[&str] =
     &["--config", "global/use_lvmlockd=0", "--readonly", "--shared", "--foreign", "--noheadings"];
 
@@ -33,25 +36,26 @@ pub(super) fn sessions() -> Vec<(String, Portal, bool)> {
     entries("/sys/class/iscsi_session").iter().filter_map(|path| session(path)).collect()
 }
 
-/// A new disk has no WWID until udev has examined it. Where udev does not finish, the next plan says what is missing.
+/// Waits for udev, since a new disk has no WWID until udev has examined it. After a timeout, the next plan reports what is
+/// missing.
 pub(super) fn await_udev() {
     let _ = services::output(Path::new("udevadm"), &["settle"], UDEV_TIMEOUT);
 }
 
-/// A name of a device that no reboot gives to another one.
+/// Returns a path of the device that is stable across reboots, if there is one.
 pub(super) fn stable_name(path: &str) -> Option<String> {
     if Path::new(path).parent() != Some(Path::new("/dev")) {
         return Some(path.to_owned());
     }
     let device = fs::canonicalize(path).ok()?;
     let links = ["/dev/disk/by-id", "/dev/disk/by-path"].into_iter().flat_map(entries);
-    // A guest's volume group gives the disk a name, too.
+    // Skip the links named after an LVM physical volume, which a guest may have created on the disk.
     let mut own = links.filter(|link| !name_of(link).starts_with("lvm-pv-uuid-"));
     own.find(|link| fs::canonicalize(link).is_ok_and(|to| to == device))
         .map(|link| link.display().to_string())
 }
 
-/// By WWID.
+/// Returns all SCSI disks, by WWID.
 pub(super) fn all() -> BTreeMap<String, Disk> {
     let (mut all, mut status) = (BTreeMap::<String, Disk>::new(), None);
     for block in entries("/sys/block").iter().filter(|path| name_of(path).starts_with("sd")) {
@@ -83,7 +87,7 @@ pub(super) fn all() -> BTreeMap<String, Disk> {
     all
 }
 
-/// Adds what takes tools to find out. With `reads`, that includes what is on the disks.
+/// Adds the disk facts that need external tools. With `reads`, also reads the disks' content.
 pub(super) fn look_closer(facts: &mut Facts, reads: bool) {
     let has_maps = facts.disks.values().any(|disk| disk.map.is_some());
     let ask = |program: &str, words: &[&str]| {
@@ -93,7 +97,7 @@ pub(super) fn look_closer(facts: &mut Facts, reads: bool) {
         ask("multipathd", &["show", "maps", "raw", "format", "%n=%Q"]),
         ask("dmsetup", &["info", "-c", "--noheadings", "--separator", "=", "-o", "name,open"]),
     );
-    // I/O on a device without paths would wait, and LVM reads all devices.
+    // I/O on a device without live paths would block, and LVM reads all devices.
     let reads = reads && facts.disks.values().all(|disk| disk.map.is_none() || disk.live_paths() > 0);
     for disk in facts.disks.values_mut() {
         let has = |lines: &str, value: &str| {
@@ -115,7 +119,7 @@ pub(super) fn look_closer(facts: &mut Facts, reads: bool) {
     }
 }
 
-/// The volume groups.
+/// Returns the names of all volume groups.
 pub(super) fn groups() -> BTreeSet<String> {
     printed("vgs", &[UNLOCKED, &["-o", "vg_name"]].concat())
         .unwrap_or_default()
@@ -124,13 +128,13 @@ pub(super) fn groups() -> BTreeSet<String> {
         .collect()
 }
 
-/// A device for DRBD, if it is there.
+/// Inspects a backing device for DRBD. Returns `None` if there is no such block device.
 pub(super) fn backing(device: &str) -> Option<Disk> {
     fs::metadata(device).ok().filter(|found| found.file_type().is_block_device())?;
     Some(Disk { is_open: is_claimed(device), content: content(device), ..Disk::default() })
 }
 
-/// Whether a device, or a partition of it, is mounted or part of another.
+/// Whether a device or one of its partitions is mounted, or held by another block device.
 fn is_claimed(device: &str) -> bool {
     let opened =
         OpenOptions::new().read(true).custom_flags(rustix::fs::OFlags::EXCL.bits() as i32).open(device);

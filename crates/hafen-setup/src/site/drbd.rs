@@ -1,4 +1,8 @@
-//! DRBD on this host: the state of its resources, and what an administrator decides about them.
+//! DRBD on this host: the state of its resources, and the recovery from a split brain or a lost peer.
+//!
+//! After a split brain, each copy has writes that the other lacks. After a peer is lost, its copy may be the newer one. So only
+//! an administrator discards a copy or forces one to primary, with `hafen storage resolve`. An automatic choice could silently
+//! lose data.
 
 mod outdated;
 pub mod pool;
@@ -18,39 +22,39 @@ use super::{Answer, Question, ask, cluster};
 use crate::{Host, SetupError, disk, services};
 
 const TIMEOUT: Duration = Duration::from_secs(90);
-/// The rate of a sync is measured over this time.
+/// Interval over which the resync rate is measured.
 const RATE_TIME: Duration = Duration::from_secs(1);
-/// Two hosts that both listen are connected within this time.
+/// Timeout for two listening hosts to connect.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(40);
 const LOOK_INTERVAL: Duration = Duration::from_millis(300);
-/// Has a file for each resource with a split brain. It outlasts a boot.
+/// Contains a marker file for each resource with a split brain. It survives a reboot.
 const SPLIT_DIR: &str = "/var/lib/hafen/split-brain";
 
-/// What one host asks the other about a resource.
+/// An action that a host is asked to perform on its copy of a DRBD resource.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Act {
-    /// Note that it has a split brain.
+    /// Records a split brain.
     Split,
-    /// Give up your changes, and take those of the other host.
+    /// Reconnects with `--discard-my-data`, so that the peer's data replaces the local changes.
     Discard,
-    /// Take that back, and connect as usual.
+    /// Cancels `Discard` by reconnecting normally.
     Withdraw,
-    /// Connect, so that the other host gets your data.
+    /// Connects if standalone, so that the peer can sync from this copy.
     Offer,
-    /// Call your copy current, although the other host is gone.
+    /// Forces this copy to be up to date while the peer is gone.
     Force,
-    /// Use this secret for the volume that is created next under this name.
+    /// Stores the shared secret for the next volume created under this name.
     Authenticate(String),
-    /// Make your half of a volume, with so many MiB and this minor number.
+    /// Creates the local copy of a volume: size in MiB, and minor number.
     Create(u64, u16),
-    /// Make room in it for so many MiB.
+    /// Extends the local backing volume to hold this size, in MiB.
     Extend(u64),
-    /// Delete it.
+    /// Deletes the local copy.
     Remove,
 }
 
-/// A random secret for a new resource. DRBD takes fewer than 64 characters.
+/// Generates the shared secret for a new resource. DRBD requires fewer than 64 characters.
 pub fn new_secret() -> Result<String, SetupError> {
     Ok(disk::sha256_hex(&disk::random::<32>()?)[..48].to_owned())
 }
@@ -63,12 +67,12 @@ fn split_mark(name: &str) -> PathBuf {
     Path::new(SPLIT_DIR).join(name)
 }
 
-/// It is there while an administrator's word is carried out.
+/// Returns the marker that exists during [`Act::Force`]. It lets the `fence-peer` handler accept a disk that is not `UpToDate`.
 fn forced_mark(name: &str) -> PathBuf {
     Path::new("/run/hafen/forced").join(name)
 }
 
-/// The resources that are up. A split brain is over once they are connected.
+/// Returns the state of all resources that are up. Clears the split-brain marker of those that are connected again.
 fn states() -> BTreeMap<String, Replica> {
     if !entries("/sys/block").iter().any(|path| name_of(path).starts_with("drbd")) {
         return BTreeMap::new();
@@ -81,7 +85,7 @@ fn states() -> BTreeMap<String, Replica> {
     all
 }
 
-/// The same with the rate of each sync, which takes a moment.
+/// Like [`states`], with the rate of each resync. Measuring a rate takes a second.
 pub(super) fn measured() -> BTreeMap<String, Replica> {
     let (before, began) = (states(), Instant::now());
     if !before.values().any(Replica::is_catching_up) {
@@ -103,7 +107,7 @@ fn state(name: &str) -> Result<Replica, SetupError> {
         .ok_or_else(|| SetupError::state(format!("DRBD does not have {name} up"), "See `hafen status`"))
 }
 
-/// The state once something holds of it, or else the last one.
+/// Polls a resource until `holds` is true or the timeout expires. Returns its last state in both cases.
 fn awaited(name: &str, holds: impl Fn(&Replica) -> bool) -> Result<Replica, SetupError> {
     let end = Instant::now() + CONNECT_TIMEOUT;
     loop {
@@ -115,7 +119,7 @@ fn awaited(name: &str, holds: impl Fn(&Replica) -> bool) -> Result<Replica, Setu
     }
 }
 
-/// Whether a resource's metadata say that it has never had data.
+/// Whether a resource's metadata shows that it has never held data.
 pub(super) fn is_new(name: &str) -> bool {
     run(&["get-gi", name]).is_ok_and(|ids| ids.starts_with("0000000000000004:"))
 }
@@ -144,7 +148,7 @@ fn order(host: &Host, to: &str, name: &str, act: Act) -> Result<Answer, SetupErr
     ask(host, to, Question::Replica(name.to_owned(), act))
 }
 
-/// DRBD's handler `split-brain`. Only one of the hosts may notice it.
+/// DRBD's `split-brain` handler. Records it on both hosts, since only one of them may detect it.
 pub fn note_split(host: &Host, name: &str) -> Result<(), SetupError> {
     answer(host, name, &Act::Split)?;
     order(host, &peer(host, name)?, name, Act::Split).map(drop)
@@ -199,7 +203,8 @@ fn discard(
     connected
 }
 
-/// `hafen storage resolve`: makes one host's copy the one that counts. Run it on one of the two hosts. Returns what follows.
+/// `hafen storage resolve`: makes the copy on `keep` the authoritative one. Must run on one of the two hosts. Returns a message
+/// for the user.
 pub fn resolve(host: &Host, name: &str, keep: &str) -> Result<String, SetupError> {
     let peer = peer(host, name)?;
     let Some(loser) = [(&host.name, &peer), (&peer, &host.name)]

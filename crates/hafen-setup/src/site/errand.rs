@@ -1,4 +1,5 @@
-//! `hafen site` and other commands on behalf of the web console. An apply stops this host's daemon, so it runs on its own and leaves its output in a file.
+//! Runs `hafen site` and other commands on behalf of the web console. An apply stops this host's daemon, so it runs as a separate
+//! process and writes its output to a file.
 
 use std::fs::{self, File};
 use std::io::Write;
@@ -49,12 +50,12 @@ fn hafen() -> Command {
     command
 }
 
-/// What a command prints. Its standard error counts only if it fails.
+/// Runs a command with `input`, and returns its output. Standard error is included only if it fails.
 fn printed(command: &mut Command, input: &str) -> Result<Printed, SetupError> {
     let output =
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().and_then(
             |mut child| {
-                // One that ends early says why.
+                // Ignore a write error: a command that exits early prints the reason itself.
                 let _ = child.stdin.take().map(|mut pipe| pipe.write_all(input.as_bytes()));
                 child.wait_with_output()
             },
@@ -65,12 +66,12 @@ fn printed(command: &mut Command, input: &str) -> Result<Printed, SetupError> {
     Ok(Printed { text: String::from_utf8_lossy(&text).into_owned(), succeeded: Some(succeeded) })
 }
 
-/// The site file for what the hosts have.
+/// Generates a site file from the hosts' current state.
 pub fn init() -> Result<Printed, SetupError> {
     printed(hafen().args(["site", "init", "-"]), "")
 }
 
-/// The plan for an order.
+/// Returns the plan for applying a site file.
 pub fn plan(order: &SiteOrder) -> Result<Printed, SetupError> {
     printed(
         hafen().args(["site", "plan", "-"]).args(order.erase.iter().map(|lun| format!("--erase={lun}"))),
@@ -78,14 +79,14 @@ pub fn plan(order: &SiteOrder) -> Result<Printed, SetupError> {
     )
 }
 
-/// What a fix would do.
+/// Returns a preview of a fix.
 pub fn plan_mend(mend: &Mend) -> Result<Printed, SetupError> {
     let (text, look) = mend.plan();
     let details = if look.is_empty() { String::new() } else { printed(hafen().args(look), "")?.text };
     Ok(Printed { text: format!("{text}\n{details}"), succeeded: Some(true) })
 }
 
-/// Carries a fix out.
+/// Applies a fix.
 pub fn mend(mend: &Mend) -> Result<Printed, SetupError> {
     printed(hafen().args(mend.words()), "")
 }
@@ -94,7 +95,7 @@ fn is_running(host: &Host) -> Result<bool, SetupError> {
     Ok(lock(host, "running")?.try_lock_shared().is_err())
 }
 
-/// Begins an apply, unless one is under way.
+/// Starts an apply in the background, unless one is in progress.
 pub fn begin(host: &Host, order: SiteOrder) -> Result<(), SetupError> {
     let starting = lock(host, "starting")?;
     if starting.try_lock().is_err() || is_running(host)? {
@@ -104,7 +105,7 @@ pub fn begin(host: &Host, order: SiteOrder) -> Result<(), SetupError> {
     disk::write_whole(&log, b"", 0o600)?;
     Record { order, succeeded: None }.save(host)?;
     if *host.services.manager() == Manager::Systemd {
-        // After an upgrade, the program of this process has no name any more.
+        // After an upgrade, this process's executable is deleted, and its path ends in " (deleted)".
         let program = std::env::current_exe()
             .map_err(SetupError::system("find", "this program"))?
             .display()
@@ -128,7 +129,7 @@ pub fn begin(host: &Host, order: SiteOrder) -> Result<(), SetupError> {
     Err(SetupError::state("the apply has not begun", "See `journalctl -u hafen-site-apply`"))
 }
 
-/// `hafen site worker --order`: has `apply` carry out the order on record. It returns whether it has succeeded.
+/// `hafen site worker --order`: passes the stored request to `apply`, which returns whether it succeeded, and records the result.
 pub fn run(host: &Host, apply: impl FnOnce(&SiteOrder) -> bool) -> Result<(), SetupError> {
     let running = lock(host, "running")?;
     running.lock().map_err(SetupError::system("lock", file(host, "running")))?;
@@ -139,7 +140,7 @@ pub fn run(host: &Host, apply: impl FnOnce(&SiteOrder) -> bool) -> Result<(), Se
     record.save(host)
 }
 
-/// The output of the last apply, if there was one.
+/// Returns the output of the current or last apply, if there was one.
 pub fn progress(host: &Host) -> Result<Option<Printed>, SetupError> {
     let is_running = is_running(host)? || lock(host, "starting")?.try_lock_shared().is_err();
     let Some(record) = Record::load(host)? else { return Ok(None) };

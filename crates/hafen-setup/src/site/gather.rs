@@ -1,4 +1,4 @@
-//! Looking at this host. Nothing is changed.
+//! Collects this host's network and storage facts, without changing its configuration.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -16,21 +16,21 @@ use crate::{Host, SetupError, disk, services};
 
 const TOOL_TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
-/// So many files of a network manager are read.
+/// Limit of configuration files that are read.
 const FILES_MAXIMUM: usize = 2000;
 
-/// What a program prints, if it succeeds.
+/// Returns a program's standard output, or `None` if it fails.
 pub(super) fn printed(program: &str, arguments: &[&str]) -> Option<String> {
     services::output(Path::new(program), arguments, TOOL_TIMEOUT).ok()
 }
 
-/// The same for a line, none of whose words has a space.
+/// Like [`printed`], for a command line that is split at spaces.
 pub(super) fn output(line: &str) -> Option<String> {
     let words: Vec<&str> = line.split(' ').collect();
     printed(words[0], &words[1..])
 }
 
-/// The entries of a folder, in order.
+/// Returns a folder's entries, sorted. Empty if it cannot be read.
 pub(super) fn entries(folder: impl AsRef<Path>) -> BTreeSet<PathBuf> {
     fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
 }
@@ -39,7 +39,7 @@ pub(super) fn name_of(path: &Path) -> String {
     path.file_name().unwrap_or_default().to_string_lossy().into_owned()
 }
 
-/// A small file of the kernel or a tool; empty if it is not there.
+/// Reads and trims a small file. Empty if it cannot be read.
 pub(super) fn text(path: impl AsRef<Path>) -> String {
     fs::read_to_string(path).unwrap_or_default().trim().to_owned()
 }
@@ -58,7 +58,7 @@ pub(crate) fn mounts() -> std::collections::BTreeMap<String, (String, String, St
     text("/proc/self/mounts").lines().filter_map(mount).collect()
 }
 
-/// Links, sessions, paths and replicas. It reads no disk, so it ends while the storage hangs.
+/// Collects links, iSCSI sessions, disk paths and DRBD replicas. It reads no disk, so it returns even while the storage hangs.
 pub fn glance(host: &str) -> Result<Facts, SetupError> {
     let addresses = services::output(Path::new("ip"), &["-j", "-d", "address", "show"], TOOL_TIMEOUT)?;
     let routes =
@@ -74,7 +74,7 @@ pub fn glance(host: &str) -> Result<Facts, SetupError> {
     })
 }
 
-/// All that matters to a site, or to any.
+/// Collects the facts that a site needs. Without one, collects those that any site may need.
 pub(super) fn all(host: &Host, site: Option<&Site>) -> Result<Facts, SetupError> {
     let mut facts = glance(&host.name)?;
     let conf = host.corosync_conf()?;
@@ -123,7 +123,7 @@ fn for_site(site: &Site, facts: &mut Facts) -> Result<(), SetupError> {
         let is_empty = in_time(&path, CONNECT_TIMEOUT, move || {
             Ok(fs::read_dir(folder).ok().map(|mut all| all.next().is_none()))
         });
-        // A mount that hangs is there.
+        // A folder that hangs is treated as existing and not empty.
         facts.folders.extend(is_empty.unwrap_or(Some(false)).map(|is_empty| (path, is_empty)));
     }
     let portals: BTreeSet<Portal> = site.iscsi.values().flat_map(|san| san.portals.clone()).collect();
@@ -155,7 +155,7 @@ fn for_san(site: &Site, facts: &mut Facts) -> Result<(), SetupError> {
     Ok(())
 }
 
-/// A portal that answers and refuses discovery offers nothing.
+/// Returns a portal's iSCSI targets. The list is empty if the portal is reachable but refuses discovery.
 fn discover(portal: Portal, facts: &Facts) -> Result<Vec<String>, String> {
     TcpStream::connect_timeout(&portal.0, CONNECT_TIMEOUT).map_err(|error| error.kind().to_string())?;
     let line = format!("iscsiadm -m discovery -t sendtargets -p {portal} -o nonpersistent");
@@ -164,7 +164,8 @@ fn discover(portal: Portal, facts: &Facts) -> Result<Vec<String>, String> {
     Ok(targets.into_iter().map(str::to_owned).collect())
 }
 
-/// A link-local address answers only within its own segment, so this ping goes out at one interface and comes in at the other.
+/// Returns the pairs of cluster interfaces that share a network segment. A link-local address is reachable only within its
+/// segment, so each interface pings the other's.
 fn joined_links(facts: &Facts) -> Vec<(String, String)> {
     let used: Vec<&String> = facts.cluster.iter().filter_map(|address| facts.link_with(*address)).collect();
     let pairs =
@@ -192,7 +193,7 @@ fn units(host: &Host, facts: &mut Facts) {
         facts.unmasked.extend((states.contains("LoadState=loaded") && !is_masked()).then(|| unit.to_owned()));
         facts.active.extend(states.contains("ActiveState=active").then(|| unit.to_owned()));
     }
-    // Until its next reload, systemd shows a unit as enabled that has been disabled. `is-enabled` reads the disk.
+    // Until its next reload, systemd still shows a disabled unit as enabled. `is-enabled` reads the disk.
     let names: Vec<&str> =
         ["is-enabled"].into_iter().chain(facts.enabled.iter().map(String::as_str)).collect();
     let on_disk = printed("systemctl", &names).unwrap_or_default();
@@ -200,7 +201,7 @@ fn units(host: &Host, facts: &mut Facts) {
     facts.enabled.retain(|_| states.next().is_some_and(|state| state.starts_with("enabled")));
 }
 
-/// Returns whether the file is new to `files`.
+/// Reads a file into `files`. Returns whether it was added.
 fn read_into(files: &mut Files, path: &Path) -> Result<bool, SetupError> {
     let name = path.display().to_string();
     if files.len() >= FILES_MAXIMUM || files.contains_key(&name) || !path.is_file() {
@@ -213,7 +214,8 @@ fn read_into(files: &mut Files, path: &Path) -> Result<bool, SetupError> {
     Ok(files.insert(name, text).is_none())
 }
 
-/// Where both managers are at work, the one that has the cluster's address counts.
+/// Detects the network manager, and reads its files. If ifupdown and networkd are both in use, ifupdown wins if it configures a
+/// cluster address.
 fn network_files(facts: &mut Facts) -> Result<(), SetupError> {
     let mut open = vec![PathBuf::from(ifupdown::OWN), PathBuf::from(ifupdown::MAIN)];
     while let Some(path) = open.pop() {

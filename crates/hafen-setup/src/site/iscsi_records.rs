@@ -7,7 +7,7 @@ use hafen_site::{Portal, facts};
 use super::gather::entries;
 use crate::{Paths, SetupError, disk};
 
-/// Newer releases of open-iscsi use the second.
+/// The folders of node records. Newer releases of open-iscsi use the second.
 const FOLDERS: [&str; 2] = ["/etc/iscsi/nodes", "/var/lib/iscsi/nodes"];
 const PASSWORD: &str = "node.session.auth.password = ";
 
@@ -16,7 +16,7 @@ pub(super) fn files(paths: &Paths) -> impl Iterator<Item = PathBuf> {
     portals.flat_map(|path| if path.is_dir() { entries(path) } else { [path].into() })
 }
 
-/// Sets the CHAP password in the records of a target and portal. Each is replaced in one step.
+/// Sets the CHAP password in the records of a target and portal. Each file is replaced atomically.
 pub(super) fn set_password(
     paths: &Paths,
     target: &str,

@@ -1,6 +1,7 @@
-//! The site file on real hosts: asking them what they have, and having them change it.
+//! The site file on real hosts: collecting their state, and making them change it.
 //!
-//! No command travels between hosts. Each host plans its own work from the site file again, and does it only if that is what was shown.
+//! No shell command is sent between hosts. Each host computes its own steps from the site file again, and runs them only if they
+//! match the previewed ones.
 
 mod apply;
 mod disks;
@@ -30,45 +31,45 @@ use crate::request::{PeerReply, PeerRequest};
 use crate::services::in_time;
 use crate::{Host, SetupError};
 
-/// How long a host may take to tell its facts.
+/// Timeout for a host's facts, and for other requests without a timeout of their own.
 const FACTS_TIMEOUT: Duration = Duration::from_secs(110);
-/// How long it may take for any other answer. A log-in to a portal takes up to two minutes to fail.
+/// Timeout for a host's work in one stage. A login to a portal takes up to two minutes to fail.
 const WORK_TIMEOUT: Duration = Duration::from_secs(900);
 
-/// The finding about a host that does not answer.
+/// The text of the finding for a host that does not answer.
 pub const NOT_CHECKED: &str = "it was not checked";
 
-/// What one host asks another about the site.
+/// A request between hosts about networks or storage.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Question {
-    /// Tell your facts: those that matter to this site file, or all.
+    /// Asks for the facts that this site file needs, or with `None` for all facts.
     Facts(Option<String>),
-    /// Do your work of a stage, or begin it if it restarts the network.
+    /// Runs the host's work of a stage. Work that restarts the network is only started.
     Work(Order),
-    /// How far is your last change of the network? A host that is named is about to begin one.
+    /// Asks for the phase of the last network change. A name announces that the named host is about to begin one.
     Progress(Option<String>),
-    /// The same, and go on with it if it was interrupted.
+    /// Like `Progress`, and resumes the change if it was interrupted.
     Resume,
-    /// Activate these volumes of a resource beside its source.
+    /// Activates these volumes of a resource with a shared lock, on a migration's target.
     Share(String, Vec<String>),
-    /// Deactivate the volumes of a resource, unless they are open.
+    /// Deactivates a resource's volumes, unless they are open.
     Release(String),
-    /// The same, and also these disks, even if they were activated by hand.
+    /// Like `Release`, and also deactivates these disks, even if they were activated by hand.
     Unlock(String, Vec<String>),
-    /// Do something to your copy of a DRBD resource.
+    /// Performs an action on the host's copy of a DRBD resource.
     Replica(String, drbd::Act),
 }
 
-/// One host's part in a stage.
+/// A request for one host's work in a stage.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Order {
     site: String,
     stage: Stage,
     secrets: Secrets,
-    /// Of the work that was shown.
+    /// The digest of the previewed work.
     digest: String,
-    /// The level of the host that has planned it.
+    /// The planning host's `hafen_site::facts::LEVEL`. Both hosts must plan at the same level.
     #[serde(default)]
     level: u32,
 }
@@ -79,15 +80,15 @@ impl std::fmt::Debug for Order {
     }
 }
 
-/// The answer to a [`Question`].
+/// The reply to a [`Question`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Answer {
-    /// To `Facts`.
+    /// Reply to `Facts`.
     Facts(Box<Facts>),
-    /// To `Progress`.
+    /// Reply to `Progress` and `Resume`.
     Progress(worker::Phase),
-    /// To all others.
+    /// Reply to all other requests.
     Done,
 }
 
@@ -97,7 +98,7 @@ fn understood(text: &str) -> Result<Site, SetupError> {
     })
 }
 
-/// Answers for this host.
+/// Handles a request on this host.
 pub(crate) fn answer(host: &Host, question: Question) -> Result<Answer, SetupError> {
     match question {
         Question::Facts(_) if !matches!(worker::progress(host)?, worker::Phase::Ended(_)) => {
@@ -149,7 +150,7 @@ fn carry_out(host: &Host, order: &Order) -> Result<(), SetupError> {
     }
 }
 
-/// Asks a host, which may be this one.
+/// Sends a request to a host, which may be this one.
 fn ask(host: &Host, name: &str, question: Question) -> Result<Answer, SetupError> {
     if name == host.name {
         return answer(host, question);
@@ -175,7 +176,7 @@ fn ask(host: &Host, name: &str, question: Question) -> Result<Answer, SetupError
 
 type Answers = Vec<(String, Result<Answer, SetupError>)>;
 
-/// Asks all hosts at the same time. This one's answer comes first.
+/// Sends a request to all hosts in parallel. This host's reply comes first.
 fn ask_all(host: &Host, question: &Question) -> Result<Answers, SetupError> {
     let others = host.others(&host.corosync_conf()?).into_iter().map(|node| node.name);
     let names: Vec<String> = [host.name.clone()].into_iter().chain(others).collect();
@@ -190,17 +191,17 @@ fn ask_all(host: &Host, question: &Question) -> Result<Answers, SetupError> {
     Ok(names.into_iter().zip(answers).collect())
 }
 
-/// What the hosts have.
+/// The facts of all hosts.
 #[derive(Debug, Default)]
 pub struct Survey {
-    /// Those that answered, this one first.
+    /// The facts of the hosts that answered, this one first.
     pub hosts: Vec<Facts>,
-    /// Why the others did not.
+    /// The errors of the other hosts, by name.
     pub silent: BTreeMap<String, SetupError>,
 }
 
 impl Survey {
-    /// Asks all hosts for what matters to a site, or for everything.
+    /// Asks all hosts for the facts that a site needs, or with `None` for all facts.
     pub fn take(host: &Host, site: Option<&Site>) -> Result<Self, SetupError> {
         let _waiting = hafen_client::Waiting::new("the hosts to tell their networks and storage");
         let mut survey = Self::default();
@@ -215,13 +216,13 @@ impl Survey {
         Ok(survey)
     }
 
-    /// The facts, if all hosts have answered.
+    /// Returns the facts, or an error if any host did not answer.
     pub fn complete(mut self) -> Result<Vec<Facts>, SetupError> {
         self.silent.pop_first().map_or(Ok(self.hosts), |(_, error)| Err(error))
     }
 }
 
-/// How the hosts differ from a site, and what would not survive a failure.
+/// Reports how the hosts differ from a site, and which parts would not survive a failure.
 pub fn check(host: &Host, site: &Site, cib: &Cib) -> Result<Findings, SetupError> {
     Ok(judged(host, site, cib, &Survey::take(host, Some(site))?))
 }
@@ -250,16 +251,16 @@ fn judged(host: &Host, site: &Site, cib: &Cib, survey: &Survey) -> Findings {
     findings
 }
 
-/// The hosts' links and disks, without anything secret, and how they differ from the stored site.
+/// The hosts' links and disks, without secrets, and their differences from the stored site.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Overview {
-    /// Those that answered.
+    /// The hosts that answered.
     pub hosts: Vec<Facts>,
-    /// Whether it is an error, what is wrong, and what to do.
+    /// Each finding as (is an error, description, fix).
     pub findings: Vec<(bool, String, String)>,
 }
 
-/// Looks at all hosts.
+/// Collects the overview from all hosts.
 pub fn overview(host: &Host) -> Result<Overview, SetupError> {
     let cib = cluster(host)?.cib(false).map_err(|failure| SetupError::state(failure.to_string(), ""))?;
     let site = Site::stored(&cib).map_err(|why| SetupError::state(why, ""))?;

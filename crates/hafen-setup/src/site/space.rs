@@ -1,4 +1,4 @@
-//! How full a pool is.
+//! Measures the size and free space of a pool.
 
 use std::time::Duration;
 
@@ -9,7 +9,8 @@ use crate::services::in_time;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// As this host sees it. A failure completes a sentence about the pool.
+/// Returns a pool's size and free space, as seen from this host. The error text continues a sentence that begins with the pool's
+/// name.
 pub fn space(pool: &Pool) -> Result<Space, String> {
     let kind = pool.kind.clone();
     let found = in_time("the pool", TIMEOUT, move || Ok(measure(&kind)));

@@ -1,4 +1,4 @@
-//! Carrying steps out on this host.
+//! Executes the steps of a plan on this host.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -11,16 +11,16 @@ use crate::{Host, SetupError, clock, disk, services};
 
 const TIMEOUT: Duration = Duration::from_secs(150);
 
-/// What is replaced is kept below `replaced`.
+/// Writes or deletes a file. The old content is backed up in the `replaced` folder.
 fn write(host: &Host, change: &FileChange) -> Result<(), SetupError> {
-    // A link stays a link.
+    // Write through a symlink instead of replacing it.
     let path = std::fs::canonicalize(&change.path)
         .ok()
         .filter(|_| change.after.is_some())
         .unwrap_or_else(|| change.path.clone().into());
     if let Some(old) = disk::read_optional(&path)? {
         let name = format!("{}.{}", change.path.trim_start_matches('/').replace('/', "_"), clock::wall_ms());
-        // A full disk must not keep the old network from coming back.
+        // A full disk must not prevent restoring the old network, so the backup is required only for manual edits.
         let kept = disk::write_whole(&host.paths.replaced_dir().join(name), &old, 0o600);
         kept.or_else(|error| if change.overwrites { Err(error) } else { Ok(()) })?;
     }
@@ -53,12 +53,12 @@ fn one(host: &Host, step: &Step) -> Result<(), SetupError> {
     }
 }
 
-/// Stops at the first failure.
+/// Runs steps, and stops at the first failure.
 pub(super) fn all(host: &Host, steps: &[Step]) -> Result<(), SetupError> {
     steps.iter().try_for_each(|step| one(host, step))
 }
 
-/// Goes on after a failure, and returns the first.
+/// Runs all steps even after a failure, and returns the first error.
 pub(super) fn undo<'a>(host: &Host, steps: impl IntoIterator<Item = &'a Step>) -> Result<(), SetupError> {
     steps.into_iter().map(|step| one(host, step)).fold(Ok(()), Result::and)
 }

@@ -1,6 +1,8 @@
-//! The volumes of `lvm` and `drbd` pools. A volume is active only where its VM is, and lvmlockd or DRBD refuses all other hosts.
+//! Activates and deactivates the volumes of `lvm` and `drbd` pools.
 //!
-//! A migration makes the lock a shared one, and has the target activate the volume, too. Afterwards it is exclusive again.
+//! A volume is active only on the host of its VM, and lvmlockd or DRBD refuses all other hosts. Without that, two hosts could
+//! write to one disk. A live migration converts the lock to a shared one, and activates the volume on the target too. Afterwards
+//! the lock is exclusive again.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -11,29 +13,29 @@ use super::gather::{entries, text};
 use super::{Question, ask, ask_all};
 use crate::{Host, Paths, SetupError, disk, services};
 
-/// Has a file for each volume group whose pool is started on this host.
+/// Contains a file for each pool that is started on this host.
 pub const POOLS_DIR: &str = "/run/hafen/pools";
-/// Has a file for each resource, with the volumes that were activated for it.
+/// Contains a file for each resource, which lists the volumes activated for it.
 const NOTES_DIR: &str = "/run/hafen/volumes";
 const TIMEOUT: Duration = Duration::from_secs(40);
 
-/// Who else may activate a volume.
+/// The lock mode of an active volume.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Lock {
-    /// Nobody.
+    /// No other host may activate the volume.
     Exclusive,
-    /// Those that ask for a shared lock, too.
+    /// Other hosts may activate it with a shared lock.
     Shared,
 }
 
-/// Whether a name is one that LVM takes.
+/// Whether a name is valid in LVM.
 pub fn is_name(name: &str) -> bool {
     !name.is_empty()
         && !name.starts_with(['-', '.'])
         && name.chars().all(|sign| sign.is_ascii_alphanumeric() || "+-_.".contains(sign))
 }
 
-/// Whether a folder of `/dev` is that of a pool that is started on this host.
+/// Whether a folder below `/dev` belongs to a pool that is started on this host.
 pub fn is_pool(folder: &str) -> bool {
     match folder.strip_prefix("hafen/") {
         Some(pool) => Pool::started(pool).is_some(),
@@ -41,7 +43,7 @@ pub fn is_pool(folder: &str) -> bool {
     }
 }
 
-/// `GROUP/VOLUME` or `hafen/POOL/VOLUME`, if a path is a volume of a pool.
+/// Returns `GROUP/VOLUME` or `hafen/POOL/VOLUME` if a path is a volume of a started pool.
 pub fn named(path: &str) -> Option<String> {
     let plain = match path.strip_prefix("/dev/mapper/") {
         Some(mapped) => mapped.split("--").map(|part| part.replace('-', "/")).collect::<Vec<_>>().join("-"),
@@ -50,18 +52,18 @@ pub fn named(path: &str) -> Option<String> {
     plain.rsplit_once('/').is_some_and(|(group, volume)| is_pool(group) && is_name(volume)).then_some(plain)
 }
 
-/// Runs a command of LVM, and returns what it prints.
+/// Runs an LVM command, and returns its standard output.
 pub fn lvm(words: &[&str]) -> Result<String, SetupError> {
     services::output(Path::new("lvm"), words, TIMEOUT)
 }
 
-/// Fills an active volume with zeros from this byte on, so that its guest cannot read what an earlier one has left there.
+/// Zeroes an active volume from the byte offset `from`, so that its VM cannot read an earlier VM's data.
 pub fn zero(volume: &str, from: u64) -> Result<(), SetupError> {
     let words = ["--zeroout", "--force", "--offset", &from.to_string(), &format!("/dev/{volume}")];
     services::output(Path::new("blkdiscard"), &words, WRITE_TIMEOUT).map(drop)
 }
 
-/// Activates volumes with a lock, or deactivates them.
+/// Activates volumes with a lock, or with `None` deactivates them.
 pub fn change(lock: Option<Lock>, volumes: &[String]) -> Result<(), SetupError> {
     for volume in volumes.iter().filter_map(|volume| Volume::of(volume)) {
         lock.map_or_else(|| volume.release(), |lock| volume.activate(lock))?;
@@ -78,7 +80,7 @@ fn note(resource: &str) -> PathBuf {
     Path::new(NOTES_DIR).join(resource.replace('/', ""))
 }
 
-/// These volumes, and those that were activated for a resource.
+/// Returns `volumes` together with those recorded as activated for a resource.
 pub fn with_noted(resource: &str, volumes: &[String]) -> Vec<String> {
     let noted = text(note(resource));
     let all: BTreeSet<&str> = noted.lines().chain(volumes.iter().map(String::as_str)).collect();
@@ -94,7 +96,7 @@ pub fn activate(resource: &str, volumes: &[String], lock: Lock) -> Result<(), Se
     change(Some(lock), volumes)
 }
 
-/// Deactivates these volumes and those of a resource. One that is open is refused.
+/// Deactivates `volumes` and those recorded for a resource. Fails if one is open.
 pub fn release(resource: &str, volumes: &[String]) -> Result<(), SetupError> {
     let mut active = with_noted(resource, volumes);
     active.retain(|volume| Path::new("/dev").join(volume).exists());
@@ -102,7 +104,7 @@ pub fn release(resource: &str, volumes: &[String]) -> Result<(), SetupError> {
     disk::remove(&note(resource))
 }
 
-/// The programs that have a device open.
+/// Returns the name and PID of each process that has a device open.
 fn users(device: &Path) -> Vec<String> {
     let (Ok(device), Ok(processes)) = (device.canonicalize(), hafen_sys::process_ids()) else {
         return Vec::new();
@@ -129,7 +131,7 @@ pub(super) fn unlock_here(resource: &str, disks: &[String]) -> Result<(), SetupE
     })
 }
 
-/// Has all hosts deactivate the disks of a VM that is off. Returns the hosts that could not, each with the reason.
+/// Makes all hosts deactivate the disks of a stopped VM. Returns the hosts that failed, each with its error.
 pub fn unlock(
     host: &Host,
     resource: &str,
@@ -139,7 +141,8 @@ pub fn unlock(
     Ok(answers.into_iter().filter_map(|(name, answer)| Some((name, answer.err()?))).collect())
 }
 
-/// Makes this the only host with these volumes. Other hosts give up what a migration has left active and unused there.
+/// Activates volumes exclusively. If that fails, asks the other hosts to release what a migration left active but unused, and
+/// retries.
 pub fn own(resource: &str, volumes: &[String]) -> Result<(), SetupError> {
     activate(resource, volumes, Lock::Exclusive).or_else(|_| {
         let host = Host::this(Paths::default())?;
@@ -154,7 +157,7 @@ pub fn own(resource: &str, volumes: &[String]) -> Result<(), SetupError> {
     })
 }
 
-/// Makes volumes active on both ends of a migration.
+/// Activates volumes with a shared lock on this host and on a migration's target.
 pub fn share(resource: &str, volumes: &[String], target: &str) -> Result<(), SetupError> {
     activate(resource, volumes, Lock::Shared)?;
     ask(&Host::this(Paths::default())?, target, Question::Share(resource.to_owned(), volumes.to_vec()))

@@ -1,7 +1,8 @@
-//! Changing this host's network. That outlasts the daemon and perhaps the user's connection, so a process of its own does it.
+//! Changes this host's network. The change outlasts the daemon and perhaps the user's connection, so a separate worker process
+//! runs it.
 //!
-//! Each phase is on the disk before it begins. Whoever finds the record goes on from there: the worker when systemd has started it again,
-//! and after a reset [`restore_at_boot`], before the network comes up.
+//! Each phase is written to disk before it begins. A worker that systemd has restarted continues from that record. After a reset,
+//! [`restore_at_boot`] does, before the network comes up.
 
 use std::fs::File;
 use std::net::TcpStream;
@@ -22,23 +23,23 @@ use crate::request::Target;
 use crate::services::{self, Manager, Service};
 use crate::{Host, SetupError, disk, running, start};
 
-/// The new network must carry the cluster within this time.
+/// Timeout for the new network to carry the cluster's traffic.
 const TRIAL: Duration = Duration::from_secs(60);
 const LOOK_INTERVAL: Duration = Duration::from_millis(300);
-/// No change takes longer, the drain included.
+/// Timeout of a whole change, including the drain.
 pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(3600);
 
-/// How far the last change is.
+/// The phase of the last network change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Phase {
-    /// The host leaves the cluster. Its network is untouched.
+    /// The host is leaving the cluster. Its network is untouched.
     Leaving,
-    /// The new network is set up and tried.
+    /// The new network is being configured and tested.
     Changing,
-    /// The host comes back: with the old network if there is a failure.
+    /// The host is rejoining the cluster. With an error, it has its old network again.
     Returning(Option<String>),
-    /// It is over, with this failure if any.
+    /// The change has ended, with this error if it failed.
     Ended(Option<String>),
 }
 
@@ -93,12 +94,12 @@ fn launch(host: &Host) -> Result<(), SetupError> {
     Ok(())
 }
 
-/// How far the last change is.
+/// Returns the phase of the last change.
 pub(super) fn progress(host: &Host) -> Result<Phase, SetupError> {
     Ok(Record::load(host)?.map_or(Phase::Ended(None), |record| record.phase))
 }
 
-/// The same, and a change that has lost its worker gets a new one.
+/// Like [`progress`], and starts a new worker if an unfinished change has none.
 pub(super) fn resume(host: &Host) -> Result<Phase, SetupError> {
     let phase = progress(host)?;
     if !matches!(phase, Phase::Ended(_)) && lock_file(host)?.try_lock().is_ok() {
@@ -111,18 +112,18 @@ fn leaver_note(host: &Host, name: &str) -> PathBuf {
     host.paths.run_dir().join("site-leavers").join(name.replace('/', ""))
 }
 
-/// Remembers that another host will be away for its network.
+/// Records that another host is about to leave for a network change.
 pub(super) fn note_leaver(host: &Host, name: &str) -> Result<(), SetupError> {
     disk::write_whole(&leaver_note(host, name), b"", 0o600)
 }
 
-/// Whether a host that does not answer may be in such a change.
+/// Whether a host announced a network change recently enough to explain why it does not answer.
 pub(super) fn is_leaver(host: &Host, name: &str) -> bool {
     let age = leaver_note(host, name).metadata().ok().and_then(|file| file.modified().ok()?.elapsed().ok());
     age.is_some_and(|age| age < CHANGE_TIMEOUT)
 }
 
-/// Begins a change, unless another host is in one or away.
+/// Starts a change, unless any host is in one or does not answer.
 pub(super) fn begin(host: &Host, site: &Site, work: Work) -> Result<(), SetupError> {
     let busy = |name: &str| {
         SetupError::state(
@@ -137,7 +138,7 @@ pub(super) fn begin(host: &Host, site: &Site, work: Work) -> Result<(), SetupErr
         return Err(busy(&host.name));
     }
     let has_quorum_device = host.services.runs(Service::QuorumDevice)?;
-    // On record first: of two hosts that begin at once, at least one sees the other.
+    // Write the record before asking, so that of two hosts that begin at once, at least one sees the other.
     Record { phase: Phase::Leaving, boot: boot(), site: site.text.clone(), work, has_quorum_device }
         .enter(host, Phase::Leaving)?;
     let mut others = ask_all(host, &Question::Progress(Some(host.name.clone())))?.into_iter().skip(1);
@@ -147,7 +148,7 @@ pub(super) fn begin(host: &Host, site: &Site, work: Work) -> Result<(), SetupErr
     begun.and_then(|()| launch(host)).inspect_err(|_| drop(disk::remove(&record_path(host))))
 }
 
-/// `hafen site worker --boot`: after a reset in the middle of a change, the host boots with its old files.
+/// `hafen site worker --boot`: restores the old network files if the host was reset in the middle of a change.
 pub fn restore_at_boot(host: &Host) -> Result<(), SetupError> {
     let Some(mut record) = Record::load(host)?.filter(|record| record.boot != boot()) else { return Ok(()) };
     let failure = match record.phase.clone() {
@@ -161,7 +162,7 @@ pub fn restore_at_boot(host: &Host) -> Result<(), SetupError> {
     record.enter(host, Phase::Ended(failure))
 }
 
-/// `hafen site worker`: takes the change on record to its end.
+/// `hafen site worker`: runs the recorded change to its end, and rolls it back on a failure.
 pub fn run(host: &Host) -> Result<(), SetupError> {
     let lock = lock_file(host)?;
     lock.lock().map_err(SetupError::system("lock", "site.lock"))?;
@@ -179,13 +180,13 @@ pub fn run(host: &Host) -> Result<(), SetupError> {
         }
         reattach(host, &record);
     }
-    // With a full disk the host must still come back.
+    // The host must rejoin even if the disk is full.
     let noted = record.enter(host, Phase::Returning(failure.clone()));
     come_back(host, &record)?;
     noted.and(record.enter(host, Phase::Ended(failure)))
 }
 
-/// The daemon drains the host and disarms its watchdog.
+/// Stops the daemon, which drains the host and disarms its watchdog, and then Corosync.
 fn leave(host: &Host, record: &Record) -> Result<(), SetupError> {
     host.services.pause(Service::Hafen, CHANGE_TIMEOUT)?;
     if let Some(name) = lockspaces().first().filter(|_| record.phase == Phase::Leaving) {
@@ -198,7 +199,7 @@ fn leave(host: &Host, record: &Record) -> Result<(), SetupError> {
 }
 
 fn come_back(host: &Host, record: &Record) -> Result<(), SetupError> {
-    // The daemon starts a Corosync that must wait for the network.
+    // Ignore a failure. If Corosync must wait for the network, the daemon starts it later.
     let _ = host.services.start(Service::Corosync);
     if record.has_quorum_device {
         let _ = host.services.start(Service::QuorumDevice);
@@ -208,7 +209,7 @@ fn come_back(host: &Host, record: &Record) -> Result<(), SetupError> {
     Ok(())
 }
 
-/// Guests that the cluster does not manage are still here, and their bridge is a new one.
+/// Reattaches unmanaged VMs, which stayed on this host, to their recreated bridge.
 fn reattach(host: &Host, record: &Record) {
     let _ = steps::undo(host, &record.work.afterwards);
 }
@@ -220,7 +221,7 @@ fn answers(witness: Witness) -> bool {
     }
 }
 
-/// Repeats a look until it finds nothing wrong, or the time is over.
+/// Polls `wrong` until it returns `None`. Fails with its last message at the deadline.
 fn until(end: Instant, mut wrong: impl FnMut() -> Option<String>) -> Result<(), SetupError> {
     loop {
         match wrong() {
@@ -236,7 +237,8 @@ fn until(end: Instant, mut wrong: impl FnMut() -> Option<String>) -> Result<(), 
     }
 }
 
-/// All that answered before must answer again. Corosync starts only then: a host that comes and goes would be fenced.
+/// Applies and tests the new network. Every peer, gateway and portal that answered before must answer again. Corosync starts only
+/// then, since a host that keeps joining and leaving would be fenced.
 fn change(host: &Host, record: &mut Record) -> Result<(), SetupError> {
     let (site, credentials) = (understood(&record.site)?, host.credentials()?);
     let reaches = |target: &Target| PeerClient::connect(&credentials, &target.connecting()).is_ok();

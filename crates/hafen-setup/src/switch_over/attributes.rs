@@ -1,5 +1,5 @@
-//! Transient node attributes, which Pacemaker forgets when it stops: promotion scores, connectivity, fail counts. Without them
-//! resources would move.
+//! Carries transient node attributes over to Hafen: promotion scores, connectivity, fail counts. Pacemaker discards them when it
+//! stops. Without them, resources would move after the switch-over.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -11,12 +11,12 @@ use hafen_protocol::client::{AttributeMode, Request};
 use super::TIMEOUT;
 use crate::{Host, SetupError};
 
-/// These are orders to Pacemaker, not facts about a host. Names that begin with `#` are its own, too.
+/// Attributes that are commands to Pacemaker, and are not carried over. Neither are its internal ones, which begin with `#`.
 const ORDERS: [&str; 2] = ["shutdown", "terminate"];
-/// Between two tries while the daemon joins the others.
+/// Pause between retries while the daemon joins the cluster.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// Gives this host the attributes that it had in Pacemaker's CIB.
+/// Sets the transient attributes that this host had in Pacemaker's CIB.
 pub(super) fn carry_over(host: &Host, saved: &Cib) -> Result<(), SetupError> {
     let end = Instant::now() + TIMEOUT;
     let _waiting = Waiting::new("this host's daemon to take the node attributes over");
@@ -30,7 +30,7 @@ pub(super) fn carry_over(host: &Host, saved: &Cib) -> Result<(), SetupError> {
     Ok(())
 }
 
-/// What an agent has set meanwhile is newer, and stays.
+/// Sets only the missing attributes. A value that an agent has set meanwhile is newer.
 fn set_missing(host: &Host, saved: &Cib) -> Result<(), ClientError> {
     let of_host = |cib: &Cib| -> Vec<(String, String)> {
         let pairs = cib.node_state(&host.name).and_then(|state| state.transient_attributes());

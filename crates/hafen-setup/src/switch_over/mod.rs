@@ -1,7 +1,8 @@
-//! `hafen switch-over`: Hafen takes the place of a running Pacemaker, and no resource stops.
+//! `hafen switch-over`: replaces a running Pacemaker with Hafen, one host at a time, without stopping any resource.
 //!
-//! Both are in maintenance mode from the first host to the last, so neither starts, stops or fences anything. Corosync is not
-//! touched. Every host begins with the same configuration, and finds by probes what runs.
+//! Meanwhile neither manager sees the other's hosts, so either could start a resource twice or fence a healthy host. Both
+//! therefore stay in maintenance mode from the first host to the last, and Corosync keeps running unchanged. Every host starts
+//! with the same CIB, and probes to find its running resources.
 
 mod attributes;
 mod node_maintenance;
@@ -30,19 +31,19 @@ use crate::surroundings::{self, pacemaker_runs};
 use crate::token::{LIFETIME_SECONDS_DEFAULT, Token};
 use crate::{SetupError, disk, init, join, leave, resolve, start};
 
-/// The property that keeps both from acting.
+/// The cluster property that keeps both Pacemaker and Hafen from acting.
 pub const MAINTENANCE: &str = "maintenance-mode";
-/// Pacemaker's configuration as it was when the switch-over began. Only hosts that were switched over have it.
+/// Pacemaker's CIB from the start of the switch-over. It exists only on hosts that were switched over.
 pub(crate) const SAVED_CIB: &str = "/etc/hafen/pacemaker-cib.xml";
-/// There until maintenance mode has ended for the first time.
+/// A marker that exists until maintenance mode ends for the first time.
 pub const UNFINISHED: &str = "/etc/hafen/switch-over-unfinished";
-/// How long a daemon may take to answer.
+/// Timeout for a daemon's reply.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Says which agents of a configuration cannot be run, a sentence for each.
+/// Returns a message for each agent in a CIB that cannot be run.
 pub type AgentCheck = fn(&Cib) -> Vec<String>;
 
-/// This host under its node name, which Pacemaker allows to differ from the host name.
+/// Returns this host under its node name, which Pacemaker allows to differ from the host name.
 #[must_use]
 pub fn as_node(mut host: Host) -> Host {
     let is_own = |address: &String| {
@@ -58,10 +59,11 @@ pub fn as_node(mut host: Host) -> Host {
     host
 }
 
-/// Checks that the cluster can be switched over, and returns Pacemaker's configuration. Changes nothing.
+/// Checks that the cluster can be switched over, and returns Pacemaker's CIB. Changes nothing.
 ///
 /// # Errors
-/// With everything that is in the way.
+///
+/// There are obstacles. The error lists all those in the configuration.
 pub fn check(host: &Host, agents: AgentCheck) -> Result<Cib, SetupError> {
     if matches!(Membership::of(host)?, Membership::Ours { .. }) {
         return Err(SetupError::state("this host runs Hafen already", "See 'hafen status'"));
@@ -78,10 +80,11 @@ pub fn check(host: &Host, agents: AgentCheck) -> Result<Cib, SetupError> {
     Ok(cib)
 }
 
-/// Switches the first host over. Returns the line to run on each other host. Called again, it makes new lines.
+/// Switches the first host over. Returns the command line to run on each other host, by name. Calling it again issues new tokens.
 ///
 /// # Errors
-/// When something is in the way, or a service does not stop or start.
+///
+/// There is an obstacle, or a service fails to stop or start.
 pub fn begin(host: &Host, agents: AgentCheck) -> Result<BTreeMap<String, String>, SetupError> {
     let _lock = host.lock()?;
     if !resume(host)? {
@@ -107,7 +110,8 @@ pub fn begin(host: &Host, agents: AgentCheck) -> Result<BTreeMap<String, String>
 /// Switches another host over. Its Pacemaker may have been stopped or removed since the switch-over began.
 ///
 /// # Errors
-/// When the token is wrong, Pacemaker has been changed meanwhile, or a service does not stop or start.
+///
+/// The token is invalid, Pacemaker's configuration has changed meanwhile, or a service fails to stop or start.
 pub fn join(host: &Host, options: &join::Options) -> Result<(), SetupError> {
     let _lock = host.lock()?;
     let token: Token = options.token.parse()?;
@@ -123,7 +127,7 @@ pub fn join(host: &Host, options: &join::Options) -> Result<(), SetupError> {
     let (name, port) = join::split_port(&options.host)?;
     let addresses = resolve(&name, port)?;
     let mut client = join::connect(&token, &name, &addresses)?;
-    // The token is bound to whoever sends this first.
+    // The nonce replaces the certificate request. The token is bound to the first one that the issuer receives.
     let nonce = disk::sha256_hex(&disk::random::<32>()?);
     let request = JoinRequest::Return(Box::new(join::joiner(host, options, &token, nonce)));
     let JoinReply::Renewed { ca, ca_key, .. } = client.ask_to_join(&request, TIMEOUT)? else {
@@ -139,16 +143,17 @@ pub fn join(host: &Host, options: &join::Options) -> Result<(), SetupError> {
     complete(host, pending)
 }
 
-/// Gives this host back to Pacemaker, which is still in maintenance mode. Returns where Hafen's files are kept.
+/// Returns this host to Pacemaker, which is still in maintenance mode. The result is the folder with the backup of Hafen's files.
 ///
 /// # Errors
-/// When Hafen manages resources, or Pacemaker is not installed.
+///
+/// Hafen is not in maintenance mode, or Pacemaker is not installed.
 pub fn cancel(host: &Host) -> Result<Option<PathBuf>, SetupError> {
     let _lock = host.lock()?;
     if interrupted(host, Operation::SwitchOver)?.is_none()
         && let Err(error) = must_have_begun(host)
     {
-        // The command is repeated to end the nodes' maintenance.
+        // The user may be repeating the command to end the nodes' maintenance.
         return if node_maintenance::is_on(host) { Ok(None) } else { Err(error) };
     }
     pacemaker::must_be_installed(host)?;
@@ -171,11 +176,11 @@ pub fn cancel(host: &Host) -> Result<Option<PathBuf>, SetupError> {
     Ok(kept)
 }
 
-/// Whether this host was switched over, and the cluster has been in maintenance mode ever since. The daemon asks regularly.
+/// Whether this host was switched over, and the cluster has been in maintenance mode ever since. The daemon polls this.
 pub fn is_unfinished(host: &Host) -> bool {
     let marker = host.paths.at(UNFINISHED);
     if marker.exists() && in_maintenance(host).is_ok_and(|is_on| !is_on) {
-        // If that fails, it is tried at the next call.
+        // If this fails, the next call retries.
         let _ = disk::remove(&marker);
     }
     marker.exists()
@@ -188,10 +193,7 @@ fn in_maintenance(host: &Host) -> Result<bool, SetupError> {
     Ok(parse(&xml)?.property_boolean(MAINTENANCE))
 }
 
-/// Refuses on a host that was not switched over.
-///
-/// # Errors
-/// There.
+/// Fails on a host that was not switched over.
 pub fn must_have_begun(host: &Host) -> Result<(), SetupError> {
     if host.paths.at(SAVED_CIB).exists() {
         return Ok(());
@@ -202,24 +204,21 @@ pub fn must_have_begun(host: &Host) -> Result<(), SetupError> {
     ))
 }
 
-/// Pacemaker's configuration as Hafen has taken it over.
-///
-/// # Errors
-/// On a host that was not switched over.
+/// Returns Pacemaker's configuration as Hafen imported it. Fails on a host that was not switched over.
 pub fn first_configuration(host: &Host) -> Result<Cib, SetupError> {
     Ok(taken_over(&parse(&saved_cib(host)?)?))
 }
 
-/// What a host that joins is given.
+/// Returns Pacemaker's saved CIB, which is sent to each further host.
 pub(crate) fn saved_cib(host: &Host) -> Result<String, SetupError> {
     must_have_begun(host)?;
     Ok(disk::read_text_optional(&host.paths.at(SAVED_CIB))?.unwrap_or_default())
 }
 
-/// Completes an earlier run. Whether this host is switched over now.
+/// Completes or rolls back an interrupted run. Returns whether this host is switched over afterwards.
 fn resume(host: &Host) -> Result<bool, SetupError> {
     match interrupted(host, Operation::SwitchOver)? {
-        // Pacemaker's configuration may have changed since it was read.
+        // Start over: staging is incomplete, or Pacemaker still runs and its configuration may have changed since it was read.
         Some(pending) if pacemaker_runs(&host.paths) || pending.read(SAVED_CIB)?.is_none() => {
             pending.roll_back().map(|()| false)
         }
@@ -256,11 +255,11 @@ fn collect(host: &Host, conf: &CorosyncConf, authority: &Authority) -> Result<Pe
 fn add_configuration(pending: &mut Pending, cib: &Cib) -> Result<(), SetupError> {
     pending.add("/etc/hafen/initial-cib.xml", taken_over(cib).to_xml().as_bytes(), 0o600)?;
     pending.add(UNFINISHED, b"", 0o644)?;
-    // Last: it tells the next run that everything is collected.
+    // Add this file last: it shows the next run that staging is complete.
     pending.add(SAVED_CIB, cib.to_xml().as_bytes(), 0o600)
 }
 
-/// A configuration without what Pacemaker wrote about itself.
+/// Returns a copy of the CIB in which Pacemaker's version, DC and quorum fields are replaced or removed.
 fn taken_over(cib: &Cib) -> Cib {
     let mut cib = cib.clone();
     let root = cib.root().node();
@@ -279,7 +278,7 @@ fn taken_over(cib: &Cib) -> Cib {
     cib
 }
 
-/// Asks the host that made the token for Pacemaker's configuration.
+/// Fetches Pacemaker's saved CIB from the host that issued the token.
 fn fetch(pending: &Pending, places: impl Iterator<Item = Connecting>) -> Result<Cib, SetupError> {
     let credentials = Credentials::load(&pending.stored("/etc/hafen/pki"))?;
     let mut client = Err(SetupError::input("the host has no address", ""));

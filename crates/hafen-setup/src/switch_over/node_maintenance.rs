@@ -1,7 +1,8 @@
-//! Keeps Pacemaker from starting anything while a host runs Hafen, even if somebody ends its maintenance mode.
+//! Keeps Pacemaker from starting anything while a host runs Hafen, even if a user ends its maintenance mode.
 //!
-//! Pacemaker does not see what runs on the hosts that it has left, and would start it a second time. So each of its nodes gets the
-//! attribute `maintenance`, in a set that outranks the user's own. The last host that returns to Pacemaker removes these sets.
+//! Pacemaker does not see resources on the hosts that were switched over, and would start them a second time. So each of its
+//! nodes gets the attribute `maintenance`, in a set that outranks the user's own. The last host that returns to Pacemaker removes
+//! these sets.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -12,12 +13,12 @@ use hafen_client::Waiting;
 use super::pacemaker::{self, TIMEOUT, tool};
 use crate::{Host, SetupError};
 
-/// The IDs of these sets and of their attributes begin with it.
+/// The ID prefix of these sets and their attributes.
 const ID_PREFIX: &str = "hafen-switch-over-";
-/// Between two queries while Pacemaker starts.
+/// Polling interval while Pacemaker starts.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Puts all nodes in maintenance, in one change. Repeating it changes nothing.
+/// Puts all nodes in maintenance, in one CIB update. Idempotent.
 pub(super) fn begin(host: &Host) -> Result<(), SetupError> {
     let cib = pacemaker::cib(host)?;
     let node = |id: u32| {
@@ -31,16 +32,18 @@ pub(super) fn begin(host: &Host) -> Result<(), SetupError> {
     tool(host, "cibadmin", &["--modify", "--scope", "nodes", "--xml-text", &xml]).map(drop)
 }
 
-/// Waits until this host's Pacemaker has joined, and ends the nodes' maintenance if all have. Returns the hosts that have not.
+/// Waits until this host's Pacemaker has joined its cluster, and ends the nodes' maintenance if all hosts have. Returns the hosts
+/// that have not.
 ///
 /// # Errors
-/// When it does not join, or refuses the change.
+///
+/// Pacemaker does not join, or rejects the change.
 pub fn end_node_maintenance(host: &Host) -> Result<Vec<String>, SetupError> {
     let cib = await_join(host)?;
     let names = host.corosync_conf()?.nodes().into_iter().map(|node| node.name);
     let missing: Vec<String> = names.filter(|name| !has_joined(&cib, name)).collect();
     if missing.is_empty() {
-        // A tool may have added an attribute of the user's to such a set.
+        // Delete only our attributes, then the empty sets: a tool may have added a user's attribute to one of them.
         let own = format!("[starts-with(@id, '{ID_PREFIX}')]");
         for path in [format!("//nodes//nvpair{own}"), format!("//nodes//instance_attributes{own}[not(*)]")] {
             tool(host, "cibadmin", &["--delete-all", "--force", "--xpath", &path])?;
@@ -49,12 +52,12 @@ pub fn end_node_maintenance(host: &Host) -> Result<Vec<String>, SetupError> {
     Ok(missing)
 }
 
-/// Whether Pacemaker runs here and has nodes in this maintenance.
+/// Whether Pacemaker runs on this host, and its CIB has these maintenance attributes.
 pub(super) fn is_on(host: &Host) -> bool {
     pacemaker::cib(host).is_ok_and(|cib| own(&cib, "nvpair").next().is_some())
 }
 
-/// Removes it from a copy of Pacemaker's CIB.
+/// Removes these maintenance attributes from a copy of Pacemaker's CIB.
 pub(super) fn remove_from(cib: &mut Cib) {
     for name in ["nvpair", "instance_attributes"] {
         let empty = own(cib, name).filter(|element| element.children().next().is_none());

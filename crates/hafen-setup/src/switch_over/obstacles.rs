@@ -1,11 +1,11 @@
-//! What in a Pacemaker cluster would not work with Hafen.
+//! Finds the features and conditions of a Pacemaker cluster that prevent a switch-over.
 
 use hafen_cib::views::{NodeState, Resource};
 use hafen_cib::{Cib, checks, upgrade};
 
 use crate::corosync_conf::{self, CorosyncConf};
 
-/// Everything that is in the way of a switch-over, a sentence for each. `cib` is the live one, with its status.
+/// Returns a message for each obstacle. `cib` is the live CIB, with its status section.
 pub(super) fn obstacles(cib: &Cib, conf: &CorosyncConf) -> Vec<String> {
     let wrong = corosync_conf::check(conf).into_iter().filter(|finding| finding.is_error);
     let mut found: Vec<String> = wrong.map(|finding| format!("corosync.conf: {finding}")).collect();
@@ -42,7 +42,7 @@ pub(super) fn obstacles(cib: &Cib, conf: &CorosyncConf) -> Vec<String> {
     found
 }
 
-/// Whether a resource is set to stay stopped, and the last operation on each host has found or left it so.
+/// Whether a resource has `target-role` Stopped, and its last operation on each host shows it stopped.
 fn is_at_rest(cib: &Cib, resource: Resource<'_>) -> bool {
     let hosts = cib.configured_nodes().filter_map(|node| cib.node_state(node.uname()));
     let mut last = hosts

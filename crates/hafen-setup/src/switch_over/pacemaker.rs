@@ -1,4 +1,7 @@
-//! The Pacemaker on this host, through its own tools.
+//! Queries and stops this host's Pacemaker, through its own tools.
+//!
+//! A Pacemaker that shuts down stops every resource that it manages. So the switch-over first verifies that it is in maintenance
+//! mode and manages nothing.
 
 use std::time::Duration;
 
@@ -9,10 +12,10 @@ use crate::services::Service;
 use crate::surroundings::pacemaker_runs;
 use crate::{Host, SetupError};
 
-/// How long a tool may take, also to wait until Pacemaker is idle.
+/// Timeout for a tool, including a wait until Pacemaker is idle.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(300);
 
-/// By its full path: Hafen's tool of the same name may come first in `PATH`.
+/// Runs a Pacemaker tool by its full path, since Hafen's tool of the same name may come first in `PATH`.
 pub(super) fn tool(host: &Host, name: &str, arguments: &[&str]) -> Result<String, SetupError> {
     let program = host.paths.at("/usr/sbin").join(name);
     if !program.exists() {
@@ -22,7 +25,7 @@ pub(super) fn tool(host: &Host, name: &str, arguments: &[&str]) -> Result<String
     crate::services::output(&program, arguments, TIMEOUT)
 }
 
-/// The live CIB, with its status.
+/// Returns the live CIB, with its status section.
 pub(super) fn cib(host: &Host) -> Result<Cib, SetupError> {
     if !pacemaker_runs(&host.paths) {
         return Err(SetupError::state(
@@ -33,9 +36,9 @@ pub(super) fn cib(host: &Host) -> Result<Cib, SetupError> {
     parse(&tool(host, "cibadmin", &["--query"])?)
 }
 
-/// Has Pacemaker let go of all resources, and returns its configuration.
+/// Puts Pacemaker in maintenance mode, and returns its CIB.
 pub(super) fn enter_maintenance(host: &Host) -> Result<Cib, SetupError> {
-    // Before, too: maintenance mode would leave a move half done.
+    // Wait until it is idle first: maintenance mode would leave a move half done.
     tool(host, "crm_resource", &["--wait", "--timeout", "60s"]).map_err(|error| {
         SetupError::state(
             format!("Pacemaker is still busy, and nothing was changed ({error})"),
@@ -47,7 +50,8 @@ pub(super) fn enter_maintenance(host: &Host) -> Result<Cib, SetupError> {
     cib_in_maintenance(host)
 }
 
-/// The CIB without operation histories, if Pacemaker itself says that it manages nothing: it stops what it manages when it is stopped.
+/// Returns the CIB without operation histories. Fails unless Pacemaker itself reports that it manages nothing, since it stops
+/// managed resources when it shuts down.
 pub(super) fn cib_in_maintenance(host: &Host) -> Result<Cib, SetupError> {
     let mut cib = cib(host)?;
     if !cib.property_boolean(MAINTENANCE) {
@@ -73,7 +77,7 @@ pub(super) fn cib_in_maintenance(host: &Host) -> Result<Cib, SetupError> {
     Ok(cib)
 }
 
-/// With hafen-pacemaker, the program and the unit of that name are Hafen's.
+/// Whether the real Pacemaker is installed. With hafen-pacemaker, the program and the unit of that name are Hafen's.
 fn is_installed(host: &Host) -> bool {
     host.paths.at("/usr/sbin/pacemakerd").symlink_metadata().is_ok_and(|file| file.is_file())
 }
@@ -88,7 +92,7 @@ pub(super) fn must_be_installed(host: &Host) -> Result<(), SetupError> {
     ))
 }
 
-/// Stops it, also for the next boot. On the other hosts, it can start nothing afterwards.
+/// Stops and disables Pacemaker. First puts all nodes in maintenance, so that it starts nothing on the other hosts.
 pub(super) fn stop(host: &Host) -> Result<(), SetupError> {
     if pacemaker_runs(&host.paths) {
         node_maintenance::begin(host)?;

@@ -1,4 +1,4 @@
-//! A cluster of several hosts in one process: changes of corosync.conf, agreed files, joining and leaving.
+//! A cluster of several hosts in one process: changes of corosync.conf, synchronised files, joining and leaving.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -66,7 +66,7 @@ fn a_change_killed_between_hosts_is_completed_by_the_next() {
     token_ms(&mut conf).unwrap();
     conf.raise_config_version();
     let text = conf.to_string();
-    // All were ready; one had gone on when the command was killed.
+    // All hosts had prepared the change, and one had committed it, when the command was killed.
     for id in [1, 2, 3] {
         disk::write_whole(&stage.host(id).paths.corosync_conf_prepared(), text.as_bytes(), 0o644).unwrap();
     }
@@ -98,7 +98,7 @@ fn configurations_edited_by_hand_are_named_and_never_overwritten() {
     stage.write(1, CONF, "totem {\n version 2\n}\n");
     let error = change::change(stage.host(1), &nobody(), token_ms).unwrap_err().to_string();
     assert!(error.contains("corosync.conf, line 2") && error.contains("files pull"), "{error}");
-    // The host that has the right one can bring it here although nothing can be read here.
+    // A host with the correct file can push it here, although this host's file cannot be parsed.
     let how = Push { paths: vec![CONF.to_owned()], overwrite: true, remove: false };
     let pushed = files::push(stage.host(2), &how).unwrap();
     assert_eq!(pushed[0].outcome, Outcome::Written, "{pushed:?}");
@@ -127,7 +127,7 @@ fn agreed_files_travel_and_conflicts_are_shown() {
     let pushed = files::push(stage.host(1), &Push::default()).unwrap();
     assert_eq!(pushed.len(), 2, "{pushed:?}");
     assert_eq!(stage.text(3, web).as_deref(), Some("memory = 512\n"));
-    // Changed on one host: it goes everywhere, from there.
+    // A file that changed on one host is pushed from that host to all others.
     stage.write(2, web, "memory = 1024\n");
     let survey = files::survey(stage.host(1)).unwrap();
     assert_eq!(survey.standing(web), Standing::Newer { on: ["host2".to_owned()].into() });
@@ -135,7 +135,7 @@ fn agreed_files_travel_and_conflicts_are_shown() {
     assert!(stale.iter().any(|one| one.host == "host2" && one.outcome == Outcome::Conflict), "{stale:?}");
     files::push(stage.host(2), &Push::default()).unwrap();
     assert_eq!(stage.text(1, web).as_deref(), Some("memory = 1024\n"));
-    // Changed on two hosts: shown, and overwritten only when that is said.
+    // A file that changed on two hosts is shown as a conflict, and overwritten only on request.
     stage.write(1, web, "memory = 1\n");
     stage.write(2, web, "memory = 2\n");
     let diff = files::diff(stage.host(1), web, "host2").unwrap();

@@ -1,4 +1,5 @@
-//! Who gets in: used tokens, removed hosts, keys under other names, and strangers who would lock others out.
+//! Admission checks: used tokens, removed hosts, key files under other names, and unauthenticated clients that could lock others
+//! out.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -13,7 +14,7 @@ use crate::stage::{CONF, PATIENCE, Stage, ask, conf, joiner, welcomed};
 
 const HOST_KEY: &str = "/etc/hafen/pki/host-key.pem";
 
-/// What host `to` answers host `from`.
+/// Sends a hello from host `from` to host `to`, and returns the reply.
 fn hello(stage: &Stage, from: u32, to: u32) -> Result<PeerReply, SetupError> {
     let credentials = stage.host(from).credentials().unwrap();
     let node = conf(from.max(to)).node(&format!("host{to}")).unwrap();
@@ -28,7 +29,7 @@ fn a_removed_host_does_not_join_again_with_its_used_token() {
     let key = HostKey::generate().unwrap();
     let wanted = Box::new(joiner("host9", &token, &key));
     welcomed(ask(&stage, &token, &JoinRequest::Join(wanted.clone())).unwrap());
-    // Interrupted before and after it was taken in, the same host completes it with the same token.
+    // If the join is interrupted before or after the admission, the same host completes it with the same token.
     welcomed(ask(&stage, &token, &JoinRequest::Join(wanted.clone())).unwrap());
     for _ in 0..2 {
         let reply = ask(&stage, &token, &JoinRequest::Confirm(wanted.clone())).unwrap();
@@ -67,7 +68,7 @@ fn without_a_readable_configuration_the_last_good_list_of_hosts_counts() {
         stage.write(1, CONF, broken);
         assert!(hello(&stage, 2, 1).is_ok(), "a member can mend it from elsewhere");
         assert!(hello(&stage, 3, 1).is_err(), "host3 was removed");
-        // The daemon starts again.
+        // Restart the daemon.
         stage.close(1);
         stage.open(1);
         assert!(hello(&stage, 2, 1).is_ok(), "the list outlives the daemon");
@@ -108,7 +109,7 @@ fn keys_are_no_agreed_files_by_any_name() {
         "/etc/a-folder/*",
         "/etc/a-second-name",
     ] {
-        // As the user says it, and as a file says it that was edited by hand.
+        // Try the name both as a user's argument and in a files.conf that was edited by hand.
         let added = agreed::add_pattern(host, name);
         fs::remove_file(host.paths.agreed_patterns()).unwrap_or_default();
         assert!(added.is_err(), "{name}");
@@ -130,7 +131,7 @@ fn another_spelling_of_a_path_is_the_same_agreed_file() {
     assert!(agreed::add_pattern(stage.host(1), "/etc//multipath/./conf.d/*").unwrap());
     assert!(!agreed::add_pattern(stage.host(1), "/etc/multipath/conf.d/*").unwrap(), "it is there already");
     assert_eq!(agreed::patterns(stage.host(1)).unwrap(), ["/etc/multipath/conf.d/*"]);
-    // A secret stays one under another name.
+    // A secret file is still treated as secret under another name.
     for id in [1, 2] {
         symlink(stage.host(id).paths.authkey(), stage.host(id).paths.at("/etc/key-link")).unwrap();
         stage.write(id, "/etc/hafen/files.conf", "/etc/key-link\n");
@@ -148,7 +149,7 @@ fn a_wrong_token_is_refused_before_the_lock_is_asked_for() {
     let key = HostKey::generate().unwrap();
     let mut wanted = joiner("host9", &token, &key);
     wanted.secret = "00".into();
-    // Another command changes the set-up; a stranger neither waits for its end nor stands in its way.
+    // Another command holds the setup lock. A client with a wrong token neither waits for it nor blocks it.
     let lock = stage.host(1).lock().unwrap();
     let error = ask(&stage, &token, &JoinRequest::Join(Box::new(wanted))).unwrap_err().to_string();
     assert!(error.contains("token is not known"), "{error}");
@@ -175,7 +176,7 @@ fn nothing_is_changed_while_hosts_run_several_versions_of_corosync() {
     }
     assert_eq!(stage.confs(), before);
     assert!(stage.hosts.iter().all(|host| !host.paths.corosync_conf_prepared().exists()));
-    // Edited by hand and brought to others, it is the same.
+    // Pushing a file that was edited by hand is refused too.
     let text = stage.text(1, CONF).unwrap().replace("version: 2", "version: 2\n\ttoken: 1234");
     stage.write(1, CONF, &text);
     let error = files::push(stage.host(1), &files::Push::default()).unwrap_err().to_string();
@@ -183,7 +184,7 @@ fn nothing_is_changed_while_hosts_run_several_versions_of_corosync() {
     assert!(!stage.text(2, CONF).unwrap().contains("1234"));
     assert_eq!(stage.reloads(1), 0);
     stage.write(1, CONF, &conf(3).to_string());
-    // The host that differs goes: those that stay have one version.
+    // The host with the other version can be removed, because the remaining hosts have the same one.
     leave::remove(stage.host(1), &["host3"]).unwrap();
     assert_eq!(stage.reloads(1), 1);
 }
@@ -201,7 +202,7 @@ fn a_connection_does_not_outlive_the_membership_of_its_host() {
 
 #[test]
 fn a_new_host_gets_no_number_that_a_removed_one_had() {
-    // The removed host still has its certificate, and the certificate names the number.
+    // The removed host still has its certificate, which contains the node ID.
     let stage = Stage::new(3);
     leave::remove(stage.host(1), &["host3"]).unwrap();
     let (token, _) = init::token(stage.host(2), 60).unwrap();

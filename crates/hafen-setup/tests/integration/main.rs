@@ -1,4 +1,4 @@
-//! Setting up and changing a cluster, with stand-ins for its services.
+//! Setting up and changing a cluster, with mocks for its services.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests of a shell")]
 
 mod cluster;

@@ -1,4 +1,4 @@
-//! Hosts that come and go while others are off, and commands that were interrupted: what runs counts, not what files say.
+//! Hosts that join and leave while others are off, and interrupted commands. The running configuration counts, not the files.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ fn names(conf: &CorosyncConf) -> Vec<String> {
     conf.nodes().into_iter().map(|node| node.name).collect()
 }
 
-/// Makes a host's Corosync say which hosts are in its ring.
+/// Makes a host's mock Corosync report these node IDs as its ring.
 fn ring(stage: &Stage, host: u32, ids: &str) {
     let says = format!("for id in {ids}; do echo \"runtime.members.$id.status (str) = joined\"; done");
     stage.tool(host, "corosync-cmapctl", &says);
@@ -37,7 +37,7 @@ fn hosts_that_are_off_agree_to_everything() {
     }
     change::change(stage.host(1), &BTreeSet::new(), token_ms).unwrap();
     assert!(stage.text(3, CONF).unwrap().contains("1234") && !stage.text(4, CONF).unwrap().contains("1234"));
-    // One alone, while the other is off, too.
+    // Remove one host while the other is also off.
     leave::remove(stage.host(1), &["host4"]).unwrap();
     assert_eq!(names(&stage.running(3)), ["host1", "host2", "host3", "host5"]);
     leave::remove(stage.host(2), &["host4", "host5"]).unwrap();
@@ -69,12 +69,12 @@ fn without_quorum_nobody_is_removed_and_nobody_is_passed_over() {
     assert_eq!(stage.confs().len(), 1);
 }
 
-/// Takes in host9, which does not run yet.
+/// Admits host9, which is not running yet.
 fn admit(stage: &Stage) {
     let (token, _) = init::token(stage.host(1), 60).unwrap();
     let wanted = Box::new(joiner("host9", &token, &HostKey::generate().unwrap()));
     welcomed(ask(stage, &token, &JoinRequest::Join(wanted.clone())).unwrap());
-    // Killed before it heard the answer, it asks for all of it again.
+    // The joining host was killed before it got the reply, so it repeats all requests.
     for _ in 0..2 {
         let reply = ask(stage, &token, &JoinRequest::Confirm(wanted.clone())).unwrap();
         assert!(matches!(reply, JoinReply::Admitted { .. }), "{reply:?}");
@@ -93,7 +93,7 @@ fn a_host_that_joins_has_no_vote_until_it_runs() {
     let now = stage.running(2);
     assert_eq!(names(&now), ["host1", "host2", "host3", "host9"]);
     assert!(now.has_no_vote("host9") && now.voting_hosts() == 3, "{now}");
-    // Also where all others run: one of these two may be lost the next moment.
+    // The same holds if all other hosts run: one of these two may be lost at any moment.
     let stage = Stage::new(2);
     admit(&stage);
     let now = stage.running(1);
@@ -109,15 +109,15 @@ fn a_remove_that_was_killed_anywhere_is_completed() {
     without.derive_two_node();
     without.raise_config_version();
     let text = without.to_string();
-    // Killed when the files were in place, and no Corosync had heard of it.
+    // Killed after the files were written, but before any Corosync had reloaded them.
     for id in [1, 2] {
         stage.write(id, CONF, &text);
     }
     leave::remove(stage.host(1), &["host3"]).unwrap();
     assert_eq!((names(&stage.running(1)).len(), names(&stage.running(2)).len()), (2, 2));
-    // Killed before it could say that all was done.
+    // Killed before it could report success.
     leave::remove(stage.host(1), &["host3"]).unwrap();
-    // Killed between the hosts.
+    // Killed after one host had committed, and before the other had.
     let stage = Stage::new(3);
     let mut without = conf(3);
     without.remove_node("host3");
@@ -145,7 +145,7 @@ fn a_host_that_was_off_takes_over_what_was_changed_and_a_removed_one_learns_it()
     };
     change::change(stage.host(1), &BTreeSet::new(), joined).unwrap();
     stage.open(4);
-    // Services are started by a program where no systemd runs.
+    // Without systemd, a configured program starts the services.
     let service = stage.host(4).paths.at("/service");
     let root = stage.host(4).paths.root().display().to_string();
     let starts = format!("#!/bin/sh\ncp {root}{CONF} {root}/running\n");
@@ -158,7 +158,7 @@ fn a_host_that_was_off_takes_over_what_was_changed_and_a_removed_one_learns_it()
     assert_eq!(comeback::look(&back).unwrap(), Place::CaughtUp);
     assert_eq!(stage.text(4, CONF), stage.text(1, CONF));
     assert_eq!(comeback::look(&back).unwrap(), Place::Alone);
-    // What was edited by hand on one host is not taken over.
+    // A file that was edited by hand on one host is not adopted.
     let edited = stage.text(1, CONF).unwrap().replace("config_version: 3", "config_version: 9");
     stage.write(1, CONF, &edited);
     assert_eq!(comeback::look(&back).unwrap(), Place::Alone);
@@ -190,7 +190,7 @@ fn a_corosync_that_is_just_starting_gets_the_new_file() {
     assert_eq!(stage.running(3), stage.running(1));
 }
 
-/// Two of three have the old majority: they would fence the one that went on.
+/// Two of the three hosts have the old majority, and would fence the one that continued without them.
 #[test]
 fn removed_hosts_that_come_back_together_learn_it() {
     let mut stage = Stage::new(3);
@@ -202,7 +202,7 @@ fn removed_hosts_that_come_back_together_learn_it() {
     let sees = "test \"$2\" != runtime.members. || for id in 2 3; do echo \"runtime.members.$id.status (str) = joined\"; done";
     stage.tool(3, "corosync-cmapctl", sees);
     assert_eq!(comeback::look(stage.host(3)).unwrap(), Place::Among);
-    // Edited by hand on one host: nobody agreed to that.
+    // A file that was edited by hand on one host is not an agreed removal.
     let alone = whole.replace("name: host3", "name: other").replace("nodeid: 3", "nodeid: 9");
     stage.write(1, CONF, &alone);
     assert_eq!(comeback::look(stage.host(3)).unwrap(), Place::Missing);
@@ -210,14 +210,14 @@ fn removed_hosts_that_come_back_together_learn_it() {
     stage.daemon(1, true, &["host2", "host3"]);
     leave::remove(stage.host(1), &["host2", "host3"]).unwrap();
     assert_eq!(comeback::look(stage.host(3)).unwrap(), Place::Removed);
-    // The authority was renewed since: neither believes the other.
+    // The CA has been renewed since, so neither host trusts the other's certificate.
     stage.renew_alone(1);
     assert_eq!(comeback::look(stage.host(3)).unwrap(), Place::Removed);
     stage.close(1);
     assert_eq!(comeback::look(stage.host(3)).unwrap(), Place::Missing);
 }
 
-/// Of three hosts the first went on without the others, which were off.
+/// Returns three hosts, of which host1 has removed the other two while they were off.
 fn without_two() -> Stage {
     let mut stage = Stage::new(3);
     change::change(stage.host(1), &BTreeSet::new(), token_ms).unwrap();
@@ -229,7 +229,7 @@ fn without_two() -> Stage {
     stage
 }
 
-/// Two hosts that were removed see each other; the one that went on is off for them.
+/// The two removed hosts see each other, and consider the remaining host to be off.
 #[test]
 fn a_removed_host_leaves_without_asking_anybody() {
     let mut stage = without_two();
@@ -244,7 +244,7 @@ fn a_removed_host_leaves_without_asking_anybody() {
     assert_eq!((stage.text(1, CONF), stage.text(3, CONF)), before);
 }
 
-/// As before, where the one that went on has renewed its certificates: nobody can prove that this host was removed.
+/// As in the previous test, but the remaining host has renewed its certificates, so no host can prove the removal.
 #[test]
 fn where_nobody_can_tell_the_user_says_that_a_host_was_removed() {
     let mut stage = without_two();
@@ -261,7 +261,7 @@ fn where_nobody_can_tell_the_user_says_that_a_host_was_removed() {
     assert_eq!(stage.text(2, "/services"), None, "nothing was stopped");
     leave::leave_removed(&host).unwrap();
     assert_eq!(stage.text(2, CONF), None);
-    // The last of them meets only strangers.
+    // The last removed host reaches only a host with another CA.
     stage.close(2);
     assert!(leave::leave(&stage.serviced(3), false).unwrap().is_unknown);
 }
@@ -404,7 +404,7 @@ fn a_file_that_is_agreed_on_is_known_everywhere_at_once() {
     let (new, told) = files::add(stage.host(1), file).unwrap();
     assert!(new && told.iter().any(|one| one.host == "host2" && one.outcome == Outcome::Written), "{told:?}");
     assert!(files::diff(stage.host(1), file, "host2").unwrap().contains("-/srv"));
-    // A host that did not hear of it is told before it is given the file.
+    // A host that missed the new pattern gets it before it gets the file.
     stage.open(3);
     let diff = files::diff(stage.host(1), file, "host3").unwrap();
     assert!(diff.contains("hafen files push"), "{diff}");
@@ -428,7 +428,7 @@ fn a_link_is_added_where_all_hosts_have_an_address() {
     let added = link::add(stage.host(1), "127.1.0.0/24", &Default::default()).unwrap();
     assert_eq!((added.link, added.addresses["host2"].as_str()), (1, "127.1.0.2"));
     assert_eq!(stage.host(2).corosync_conf().unwrap().node("host2").unwrap().addresses[&1], "127.1.0.2");
-    // Whoever added it may have been interrupted: the same command completes it.
+    // The command may have been interrupted, and repeating it completes it.
     let again = link::add(stage.host(1), "127.1.0.0/24", &Default::default()).unwrap();
     assert_eq!((again.link, again.addresses), (1, added.addresses));
     let other = BTreeMap::from([("host2".to_owned(), "127.1.0.9".to_owned())]);

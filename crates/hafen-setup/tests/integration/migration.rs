@@ -31,7 +31,7 @@ fn with_libvirt(count: u32) -> Stage {
     stage
 }
 
-/// Returns the notes.
+/// Sets libvirt up on all hosts, and returns their notes.
 fn set_up(stage: &Stage, options: &Options) -> String {
     let outcomes = migration::set_up_all(stage.host(1), options).unwrap();
     outcomes.into_values().flat_map(|outcome| outcome.unwrap().notes).collect()

@@ -165,7 +165,7 @@ fn a_file_edited_by_hand_is_neither_offered_nor_replaced() {
     assert!(stage.text(1, CONF).unwrap().contains("# mine"));
 }
 
-/// A host that refuses every other one as removed. Earlier versions do that to hosts that they have never known.
+/// A host that refuses every other host as removed. Earlier versions do that to hosts that they have never known.
 struct RefusesAll;
 
 impl Handler for RefusesAll {

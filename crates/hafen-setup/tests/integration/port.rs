@@ -1,4 +1,4 @@
-//! The port between hosts, over loopback.
+//! The peer port, over loopback.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -24,7 +24,7 @@ fn host_files(folder: &Path, authority: &Authority, id: u32) -> Credentials {
     Credentials::load(folder).unwrap()
 }
 
-/// Knows hosts 1 and 2.
+/// A handler that accepts hosts 1 and 2 as members, and answers echo requests.
 struct Echoing;
 
 impl Handler for Echoing {
@@ -188,7 +188,7 @@ fn garbage_and_silence_harm_nobody() {
     assert!(client.ask(&PeerRequest::Echo { number: 1 }, PATIENCE).is_ok());
 }
 
-/// A connection from this address of the loopback network that says nothing.
+/// Opens a connection from this loopback address, and sends nothing.
 fn idle(stage: &Stage, from: [u8; 4]) -> Option<tokio::net::TcpStream> {
     stage.runtime.block_on(async {
         let socket = tokio::net::TcpSocket::new_v4().unwrap();
@@ -211,7 +211,7 @@ fn members_get_in_while_strangers_fill_their_places() {
     let from_one: Vec<_> = (1..=100).map(|_| idle(&stage, [127, 0, 2, 1])).collect();
     assert!(is_served(&stage, 2), "one address");
     drop(from_one);
-    // These have shaken hands, and never show a token.
+    // These clients complete the TLS handshake, and never send a token.
     let fingerprint = stage.authority.fingerprint().unwrap();
     let token = Token { issuer: 1, expires: 0, secret: [1; 16], fingerprint };
     let joiners: Vec<_> =
@@ -243,7 +243,7 @@ fn who_does_not_say_what_it_wants_is_cut_off_however_slowly_it_speaks() {
     let opened = PeerPort::open_with(&credentials, std::slice::from_ref(&any), Arc::new(Echoing), limit);
     let port = stage.runtime.block_on(opened).unwrap();
     stage.address = port.addresses[0];
-    // A handshake, byte by byte: the beginning of a long record of TLS.
+    // A handshake that arrives byte by byte, beginning with the header of a long TLS record.
     let mut slow = std::net::TcpStream::connect(stage.address).unwrap();
     slow.write_all(&[22, 3, 1, 0x3f, 0xff, 1, 0, 0x3f, 0xfb]).unwrap();
     let dripping = (0..2000).any(|_| {
@@ -251,7 +251,7 @@ fn who_does_not_say_what_it_wants_is_cut_off_however_slowly_it_speaks() {
         slow.write_all(&[3]).is_err()
     });
     assert!(dripping, "it was cut off");
-    // A handshake, and then nothing.
+    // A complete handshake, and then no request.
     let fingerprint = stage.authority.fingerprint().unwrap();
     let token = Token { issuer: 1, expires: 0, secret: [1; 16], fingerprint };
     let is_cut_off = || {
@@ -260,7 +260,7 @@ fn who_does_not_say_what_it_wants_is_cut_off_however_slowly_it_speaks() {
         silent.ask_to_join(&joiner(), PATIENCE).unwrap_err().to_string().contains("does not answer")
     };
     assert!((0..20).any(|_| is_cut_off()));
-    // Nothing at all.
+    // A connection that sends no data at all.
     let mut raw = std::net::TcpStream::connect(stage.address).unwrap();
     raw.set_read_timeout(Some(PATIENCE)).unwrap();
     let end = raw.read(&mut [0; 1]);

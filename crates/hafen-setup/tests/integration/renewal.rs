@@ -1,4 +1,4 @@
-//! A new authority and new certificates on all hosts while they run.
+//! Renewal of the CA and of all hosts' certificates while the cluster runs.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -13,7 +13,7 @@ use hafen_setup::{Kind, SetupError, change, disk, files, init, join};
 use crate::stage;
 use crate::stage::{PATIENCE, Stage, address, ask, conf, joiner, welcomed};
 
-/// Whether each of these hosts can ask each other one.
+/// Whether each of these hosts gets a reply from each other one.
 fn know_each_other(stage: &Stage, hosts: &[u32]) -> bool {
     let pairs = hosts.iter().flat_map(|from| hosts.iter().map(move |to| (*from, *to)));
     pairs.filter(|(from, to)| from != to).all(|(from, to)| {
@@ -27,12 +27,12 @@ fn know_each_other(stage: &Stage, hosts: &[u32]) -> bool {
     })
 }
 
-/// What a host that was removed can make itself with the key that it kept: the certificate of a member.
+/// Returns a member's certificate as a removed host could forge it with the CA key that it kept.
 fn forged(stage: &Stage, authority: &Authority) -> Credentials {
     let folder = stage.host(1).paths.at("/forged");
     let key = HostKey::generate().unwrap();
     let certificate = authority.sign(&key.request("host2").unwrap(), "host2", 2).unwrap();
-    // It trusts whom it wants to get at.
+    // The forger trusts its target's current CA.
     let today = disk::read_text_optional(&stage.host(1).paths.pki_dir().join(pki::CA_FILE)).unwrap().unwrap();
     for (file, text) in
         [(pki::CA_FILE, today.as_str()), (pki::HOST_FILE, &certificate), (pki::HOST_KEY_FILE, key.key_pem())]
@@ -63,7 +63,7 @@ fn afterwards_the_old_key_admits_nobody() {
     assert!(know_each_other(&stage, &[1, 2, 3]));
     assert!(gets_in(&stage, &forged(&stage, &stage.authority)).is_err(), "the old key");
     assert!(open.ask(&PeerRequest::Hello, PATIENCE).is_err(), "a connection from before");
-    // The cluster goes on: files are the same, it can be changed, and hosts can join.
+    // The cluster keeps working: the files are in sync, changes succeed, and hosts can join.
     let survey = files::survey(stage.host(1)).unwrap();
     assert_eq!(survey.differing(), Vec::<&str>::new());
     change::change(stage.host(3), &nobody(), |conf| {
@@ -81,14 +81,14 @@ fn afterwards_the_old_key_admits_nobody() {
     let welcome = welcomed(ask(&stage, &token, &JoinRequest::Join(wanted.clone())).unwrap());
     assert_ne!(welcome.ca_key, stage.authority.key_pem());
     ask(&stage, &token, &JoinRequest::Confirm(wanted)).unwrap();
-    // The daemon starts again, with the files alone.
+    // Restart the daemon, so that it has only the files on disk.
     let mut stage = stage;
     stage.close(1);
     stage.open(1);
     assert!(know_each_other(&stage, &[1, 2, 3]));
 }
 
-/// Does a step on one host, as a run does that is killed after it.
+/// Runs one step on one host, like a renewal that is killed after that step.
 fn one_step(stage: &Stage, id: u32, step: &RenewalStep) {
     let other = if id == 1 { 2 } else { 1 };
     let credentials = stage.host(other).credentials().unwrap();
@@ -115,7 +115,7 @@ fn killed_anywhere_the_hosts_know_each_other_and_the_next_run_completes_it() {
         let stage = Stage::new(3);
         for (step, id) in &all[..killed_after] {
             one_step(&stage, *id, step);
-            // A step that is done twice changes nothing.
+            // Repeating a step changes nothing.
             one_step(&stage, *id, step);
         }
         assert!(know_each_other(&stage, &[1, 2, 3]), "killed after step {killed_after}");
@@ -123,7 +123,7 @@ fn killed_anywhere_the_hosts_know_each_other_and_the_next_run_completes_it() {
         let report = renew(by, &nobody()).unwrap_or_else(|error| panic!("after {killed_after}: {error}"));
         assert_eq!(report.was_interrupted, killed_after < all.len(), "{killed_after}");
         assert!(know_each_other(&stage, &[1, 2, 3]), "completed after step {killed_after}");
-        // Who was removed between the two runs may have either key.
+        // A host that was removed between the two runs may have either key.
         for old in [&stage.authority, &new] {
             assert!(gets_in(&stage, &forged(&stage, old)).is_err(), "{killed_after}");
         }
@@ -202,7 +202,7 @@ fn a_host_that_is_off_comes_back_with_a_token() {
         token: token.to_string(),
         addresses: Default::default(),
     };
-    // Nobody starts services on this stage; the certificates come before.
+    // The fixture cannot start services, but the join installs the certificates before that step.
     let error = join::join(stage.host(3), &options).unwrap_err().to_string();
     assert!(error.contains("no systemd runs here"), "{error}");
     assert!(know_each_other(&stage, &[1, 2, 3]));
@@ -227,7 +227,7 @@ fn nobody_joins_while_a_renewal_is_under_way() {
     }
 }
 
-/// A host of the release before: it knows nothing of renewing, and tells its Corosync among its facts only.
+/// A host of the previous release. It does not support renewal, and reports its Corosync version only in its facts.
 struct Before(Service);
 
 impl Handler for Before {

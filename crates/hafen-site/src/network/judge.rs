@@ -1,4 +1,4 @@
-//! What speaks against a change of a host's network.
+//! Validates a planned change of a host's network, and reports errors and warnings.
 
 use std::net::IpAddr;
 
@@ -145,7 +145,7 @@ impl Change<'_> {
         }
     }
 
-    /// Addresses and gateways that collide with others, also with those that the site file does not name.
+    /// Reports addresses and gateways that collide with others, including those that the site file does not name.
     fn addresses(&self, findings: &mut Findings) {
         let Self { site, facts, wanted, .. } = *self;
         let (host, all) = (&facts.host, &self.new.interfaces);

@@ -12,7 +12,7 @@ use crate::finding::listed;
 use crate::san::{self, GROUP, INITIATOR};
 use crate::{PoolKind, Site};
 
-/// The description of the resources that follow from the site file.
+/// The `description` that marks a resource as generated from the site file.
 pub(crate) const MARK: &str = "from the site file";
 const FILESYSTEM: &str = "ocf:heartbeat:Filesystem";
 
@@ -31,7 +31,7 @@ fn clone_of<'c>(cib: &'c Cib, agents: &[&str], parameter: Option<(&str, &str)>) 
     all.find(|one| one.kind() == ResourceKind::Clone)
 }
 
-/// Adds a cloned resource, which runs after and beside `base`. Returns the clone's id.
+/// Adds a cloned resource that is ordered after `base` and colocated with it. Returns the clone's id.
 fn add(cib: &mut Cib, id: &str, agent: &str, on_fail: &str, base: Option<&str>) -> Result<String, String> {
     if let Some(taken) =
         [id.to_owned(), format!("{id}-clone")].iter().find(|id| cib.document().by_id(id).is_some())
@@ -54,7 +54,7 @@ fn add(cib: &mut Cib, id: &str, agent: &str, on_fail: &str, base: Option<&str>) 
     Ok(format!("{id}-clone"))
 }
 
-/// Adds statements of the crm language, each in the place of an object of its name.
+/// Applies statements of the crm language. Each replaces an existing object with the same id.
 pub(crate) fn statements(cib: &mut Cib, text: &str) -> Result<(), String> {
     if text.is_empty() {
         return Ok(());
@@ -63,7 +63,7 @@ pub(crate) fn statements(cib: &mut Cib, text: &str) -> Result<(), String> {
     applied.map_err(|all| listed(all.iter().map(|one| &one.message)))
 }
 
-/// Gives a resource of the site file other values.
+/// Sets parameters of a generated resource.
 fn update(cib: &mut Cib, id: &str, parameters: &[(&str, &str)]) {
     for (parameter, value) in parameters {
         let own = cib.resource(id).filter(|one| one.instance_attribute(parameter) != Some(value));
@@ -73,10 +73,10 @@ fn update(cib: &mut Cib, id: &str, parameters: &[(&str, &str)]) {
     }
 }
 
-/// The clone that logs the hosts of VMs in to the site's own SAN.
+/// Adds, updates or removes the clone that logs the VM hosts in to the site's own SAN.
 ///
-/// It waits for the SAN, which can only be promoted in a later transition than its DRBD starts in. The order is not symmetrical, so that a
-/// failover of the SAN restarts nothing.
+/// The clone is ordered after the SAN, which can be promoted only in a later transition than the one that starts its DRBD. The
+/// order is not symmetrical, so that a failover of the SAN restarts nothing.
 fn initiator(site: &Site, cib: &mut Cib) -> Result<(), String> {
     let is_ours =
         cib.document().by_id(INITIATOR).is_some_and(|one| one.attribute("description") == Some(MARK));
@@ -98,7 +98,7 @@ fn initiator(site: &Site, cib: &mut Cib) -> Result<(), String> {
     Ok(())
 }
 
-/// The clone of one of these agents. If there is none, it is added with the first one.
+/// Returns the id of the clone of one of these agents. If there is none, adds a clone of the first agent.
 fn base(cib: &mut Cib, agents: &[&str], below: Option<&str>) -> Result<String, String> {
     match clone_of(cib, agents, None) {
         Some(clone) => Ok(clone.id().to_owned()),
@@ -218,8 +218,9 @@ pub fn configure(site: &Site, cib: &mut Cib) -> Result<(), String> {
     san::keep_off(site, cib)
 }
 
-/// Makes the cluster ignore failed monitors of the NFS pools, unless the user has set `on-fail`. They hang on all hosts while the server is
-/// away. A recovery would stop VMs that can wait for it, and its unmount would hang, too, and have the hosts fenced.
+/// Makes the cluster ignore failed monitors of the NFS pools, unless the user has set `on-fail`. These monitors hang on all hosts
+/// while the server is down. A recovery would stop VMs that could wait for the server, and its unmount would hang too and get the
+/// hosts fenced.
 fn wait_for_nfs(cib: &mut Cib) {
     let is_nfs_pool = |one: &Resource<'_>| {
         one.instance_attribute("fstype") == Some("nfs")

@@ -1,4 +1,4 @@
-//! The sections for cards, bonds, VLANs and bridges.
+//! Parses and validates the sections for cards, bonds, VLANs and bridges.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -10,7 +10,7 @@ use crate::{Cidr, Findings, Interface, Interfaces, Kind, Site};
 
 const COMMON: [&str; 8] =
     ["address", "gateway", "mtu", "migration", "hosts", "ifupdown", "network", "netdev"];
-/// The kernel's limit.
+/// The kernel's limit for the length of an interface name.
 const NAME_LETTERS_MAXIMUM: usize = 15;
 
 pub(super) fn read(
@@ -91,7 +91,7 @@ pub(super) fn read(
     }
 }
 
-/// Puts a host's number in the place of `{n}`, `{n+100}` and `{n-10}`.
+/// Substitutes a host's number for `{n}`, `{n+100}` or `{n-10}`. Returns `None` for an invalid pattern.
 pub(super) fn numbered(pattern: &str, number: u64) -> Option<String> {
     let Some((before, rest)) = pattern.split_once('{') else { return Some(pattern.to_owned()) };
     let (inside, after) = rest.split_once('}')?;
@@ -157,7 +157,7 @@ fn passed_on(section: &mut Section<'_>, one: &mut Interface, number: u64) {
             section.wrong(of, what, r#"Write it like ["[Network]", "DNS=10.0.0.1"], or remove it"#);
         }
         for line in lines.iter().filter(|line| !line.is_empty()) {
-            // Other braces are the shell's.
+            // Other braces belong to the shell, and stay.
             let word = |word: &str| {
                 numbered(word, number).filter(|_| !word.contains("${")).unwrap_or_else(|| word.to_owned())
             };
@@ -177,7 +177,7 @@ fn gateways(section: &mut Section<'_>, one: &mut Interface) {
             section.wrong("gateway", format!("'{text}' is not an IP address"), "Write it like \"10.0.0.1\"");
             continue;
         };
-        // Hosting providers route single addresses.
+        // Hosting providers route single addresses, so the gateway may be outside the interface's network.
         let is_anywhere = matches!(gateway, IpAddr::V6(address) if address.is_unicast_link_local())
             || has_line(one, "pointopoint");
         let is_near = |cidr: &Cidr| {
@@ -203,7 +203,7 @@ fn gateways(section: &mut Section<'_>, one: &mut Interface) {
     }
 }
 
-/// A name such as `bond0.30` says it all.
+/// Parses a VLAN's `on` and `id`. A name such as `bond0.30` implies both.
 fn vlan(section: &mut Section<'_>, name: &str, one: &mut Interface) {
     let by_name = name.rsplit_once('.').and_then(|(on, id)| Some((on.to_owned(), id.parse::<u64>().ok()?)));
     if by_name.is_none() {

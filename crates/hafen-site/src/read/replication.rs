@@ -1,4 +1,4 @@
-//! The keys for what two hosts replicate: the LUNs of hosts with the role `san`, and pools of the type `drbd`.
+//! Parses the keys for DRBD replication: for the LUNs of the hosts with the role `san`, and for pools of the type `drbd`.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -65,7 +65,7 @@ pub(super) fn mirror(section: &mut Section<'_>, numbers: &BTreeMap<String, u64>,
     Mirror { addresses, sync_rate: section.number("sync_rate", 1..=4096) }
 }
 
-/// What a LUN consists of, if the site's own hosts provide it.
+/// Parses a LUN's backing disks and replication settings, if the site's own hosts provide it.
 pub(super) fn served(
     section: &mut Section<'_>,
     name: &str,
@@ -110,7 +110,7 @@ pub(super) fn served(
     Some(Served { disks, mirror: mirror(section, numbers, &pair) })
 }
 
-/// What must hold of the SAN as a whole. Its target gets a name, if it has none.
+/// Validates the site's own SAN as a whole, and gives its target a default name if it has none.
 pub(super) fn complete(site: &mut Site, findings: &mut Findings) {
     let line = site.line("hosts", "", "");
     if ![0, 2].contains(&site.san_hosts.len()) {

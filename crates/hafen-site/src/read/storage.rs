@@ -1,4 +1,4 @@
-//! The sections for iSCSI, LUNs, multipath and pools.
+//! Parses and validates the sections for iSCSI, LUNs, multipath and pools.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -7,7 +7,7 @@ use super::{Named, replication};
 use crate::table::{Lines, Section, instead, is_word};
 use crate::{Findings, Iscsi, Lun, Pool, PoolKind, Site};
 
-/// What a `device` section of multipath.conf takes, but for `no_path_retry`: that is Hafen's.
+/// The options of a `device` section of multipath.conf, except for `no_path_retry`, which Hafen sets.
 const DEVICE_OPTIONS: [&str; 21] = [
     "vendor",
     "product",
@@ -33,7 +33,7 @@ const DEVICE_OPTIONS: [&str; 21] = [
 ];
 const TYPES: [&str; 4] = ["lvm", "directory", "ocfs2", "drbd"];
 const WARN_PERCENT_DEFAULT: u64 = 90;
-/// Nothing is mounted on these, or kept right in them.
+/// System folders that cannot be the path of a pool.
 const SYSTEM_FOLDERS: [&str; 11] =
     ["/", "/boot", "/etc", "/home", "/root", "/run", "/tmp", "/usr", "/var", "/var/lib", "/var/lib/hafen"];
 
@@ -44,7 +44,7 @@ pub(super) fn read(
     numbers: &BTreeMap<String, u64>,
     findings: &mut Findings,
 ) {
-    // Each kind refers to those before it.
+    // The order matters: each kind may refer to those before it.
     for kind in ["iscsi", "lun", "multipath", "pool"] {
         let mut owners = BTreeMap::new();
         for named in sections.iter().filter(|one| one.kind == kind) {
@@ -132,7 +132,7 @@ pub(super) fn path(section: &mut Section<'_>, key: &str, signs: &str) -> Option<
     Some(Path::new(&path).components().collect::<std::path::PathBuf>().display().to_string())
 }
 
-/// Refuses the name of a section that is not there.
+/// Reads a key that names another section, and adds an error if that section does not exist.
 fn reference<T>(section: &mut Section<'_>, key: &str, known: &BTreeMap<String, T>) -> Option<String> {
     let name = section.text(key)?;
     if !known.contains_key(&name) {

@@ -10,7 +10,7 @@ use crate::Site;
 use crate::files::checksum;
 use crate::pools::{MARK, statements};
 
-/// The parameters that follow from the site file.
+/// The parameters that are derived from the site file.
 const PARAMETERS: [&str; 7] = ["drbd_resource", "iqn", "portals", "luns", "user", "password_file", "ip"];
 
 /// The SAN's resources and constraints in the crm language.
@@ -57,7 +57,7 @@ fn text(site: &Site, cib: &Cib) -> String {
         portals.join(" "),
         luns.join(" ")
     );
-    // The addresses come last and go first, so that no initiator finds a target without its LUNs.
+    // The addresses start last and stop first, so that no initiator finds a target without its LUNs.
     let mut members = "san-target".to_owned();
     for (number, address) in
         (1..).zip(san.portals.iter().map(|portal| portal.0.ip()).collect::<BTreeSet<_>>())
@@ -75,7 +75,8 @@ fn text(site: &Site, cib: &Cib) -> String {
     )
 }
 
-/// Brings the SAN's objects up to `text`, and changes only what the site file says about them. `before` is the text that they came from.
+/// Updates the SAN's objects to match `text`, and changes only what the site file determines. `before` is the text from which
+/// they were generated.
 fn merge(cib: &mut Cib, text: &str, before: &str) -> Result<(), String> {
     let mut wanted = cib.clone();
     statements(&mut wanted, text)?;
@@ -117,7 +118,7 @@ fn merge(cib: &mut Cib, text: &str, before: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Makes the SAN's resources those of the site file. What was set on them by hand stays.
+/// Updates the SAN's resources to match the site file. Manual settings on them are kept.
 pub fn configure(site: &Site, cib: &mut Cib) -> Result<(), String> {
     let (text, existing) = (text(site, cib), cib.document().by_id(GROUP));
     let description = existing.map(|one| one.attribute("description").unwrap_or_default().to_owned());
@@ -153,7 +154,7 @@ pub fn configure(site: &Site, cib: &mut Cib) -> Result<(), String> {
     hafen_crm::delete(cib, &gone).map(drop).map_err(|error| error.to_string())
 }
 
-/// Keeps the clones of the pools off the SAN's hosts.
+/// Bans the clones of the pools from the SAN's hosts.
 pub(crate) fn keep_off(site: &Site, cib: &mut Cib) -> Result<(), String> {
     let clones = cib.primitives().filter_map(|one| one.parent()).filter(|one| {
         one.kind() == ResourceKind::Clone && one.element().attribute("description") == Some(MARK)

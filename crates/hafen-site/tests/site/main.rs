@@ -1,4 +1,4 @@
-//! Site files against hosts that are described or recorded.
+//! Tests of site files against constructed or recorded host facts.
 
 mod mistakes;
 mod networks;
@@ -19,13 +19,13 @@ fn cib() -> Cib {
     Cib::parse(xml).expect("a CIB")
 }
 
-/// A site of two hosts. Its sections begin in line 4.
+/// Returns a site of two hosts. `sections` begins at line 4.
 #[track_caller]
 fn site(sections: &str) -> Site {
     Site::read(format!("{HOSTS}{sections}").as_bytes()).unwrap_or_else(|findings| panic!("{findings}"))
 }
 
-/// Gives a host the interfaces that its files configure.
+/// Simulates a boot: gives a host the interfaces that its files configure.
 fn boot(facts: &mut Facts) {
     let card = |number| (format!("eth{number}"), Link { mtu: 1500, has_carrier: true, ..Link::default() });
     facts.links = (0..4).map(card).collect();
@@ -86,7 +86,7 @@ fn hosts(manager: Manager, files: &[(&str, &str)]) -> Vec<Facts> {
     vec![host(1), host(2)]
 }
 
-/// Hosts as Debian's installer leaves them.
+/// Returns hosts with the network configuration of Debian's installer.
 fn plain_hosts() -> Vec<Facts> {
     let text = "source /etc/network/interfaces.d/*\nauto lo\niface lo inet loopback\nallow-hotplug eth0\niface eth0 inet static\n\taddress 10.0.0.NUMBER/24\n";
     hosts(Manager::Ifupdown, &[(ifupdown::MAIN, text)])

@@ -1,4 +1,4 @@
-//! Site files that are wrong, or saved oddly.
+//! Site files that are invalid, or have an unusual encoding.
 
 use super::*;
 

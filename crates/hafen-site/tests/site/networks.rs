@@ -1,4 +1,4 @@
-//! Both network managers: what is written, what is taken over, and what counts as drift.
+//! Both network managers: the generated files, the adoption of existing setups, and drift.
 
 use hafen_site::{check, describe, troubles};
 
@@ -170,7 +170,7 @@ fn hosts_that_differ_are_described_each() {
     assert_eq!(plan(&Site::read(text.as_bytes()).expect("read"), &hosts).works, []);
 }
 
-/// The book's common mistake, and another.
+/// Two mistakes: the common one of a bond without `auto`, and a bond without `bond-miimon`.
 #[test]
 fn a_bond_that_would_fail_later_is_found_now() {
     let text = "auto br0\niface bond0 inet manual\n bond-slaves eth0 eth1\n bond-mode 1\n bond-miimon 100\n\
@@ -216,7 +216,7 @@ fn links_of_the_cluster_that_one_failure_would_take_are_found() {
     has(&told[1], "host2: the cluster's links on br0 and storage are on one switch");
 }
 
-/// All that the files of host1 say once a site is applied. A second plan must find nothing to do.
+/// Applies a site, and returns the concatenated files of host1. Asserts that a second plan is empty.
 #[track_caller]
 fn written(sections: &str, mut hosts: Vec<Facts>) -> String {
     let site = site(sections);

@@ -1,4 +1,4 @@
-//! What the tools of Debian 12 printed on the hosts of the scenarios `site-storage` and `site-network`.
+//! Tests with output recorded from Debian 12's tools, on the hosts of the scenarios `site-storage` and `site-network`.
 
 use hafen_site::facts::{Manager, links, node};
 use hafen_site::{Facts, Site};

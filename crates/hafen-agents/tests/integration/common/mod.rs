@@ -1,4 +1,4 @@
-//! What the tests of agents share: agents written into a folder of the test's own.
+//! Shared test helpers: agent scripts in a temporary folder, and ways to run them.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -17,8 +17,8 @@ impl Folder {
         Self(tempfile::tempdir().expect("a temporary folder"))
     }
 
-    /// Writes an executable shell script. Another process writes it: a descriptor of this process, open for writing in a child
-    /// that another test is just starting, would make the kernel refuse to run it.
+    /// Writes an executable shell script through another process. If this process opened the file for writing, a child that
+    /// another test is forking could inherit the descriptor, and the kernel would refuse to run the script.
     pub(crate) fn script(&self, path: &str, body: &str) {
         let path = self.0.path().join(path);
         std::fs::create_dir_all(path.parent().expect("a folder")).expect("the folder can be made");
@@ -70,7 +70,7 @@ pub(crate) async fn run(agents: &Agents, invocation: &Invocation) -> Outcome {
     }
 }
 
-/// Whether the test can go on: it cannot where agents are not installed, which fails it under CI.
+/// Whether all these agents are installed. If not, the test is skipped, or fails under CI.
 pub(crate) fn installed(agents: &Agents, names: &[&str]) -> bool {
     for name in names {
         if let Err(error) = agents.paths.find(&name.parse().expect("an agent's name")) {

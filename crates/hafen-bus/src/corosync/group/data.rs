@@ -1,4 +1,6 @@
-//! Messages in a view: pieces of them out and in.
+//! Sends and receives the messages of a view. A message is split into fragments, and delivered only when all have arrived in
+//! order. Fragments from another view, from a process outside the view, or after the end of the ring are dropped, so a message is
+//! delivered only in its own view.
 
 use hafen_protocol::view::MESSAGE_BYTES_MAXIMUM;
 use hafen_protocol::{Delivery, MemberId, Now};
@@ -6,7 +8,7 @@ use hafen_protocol::{Delivery, MemberId, Now};
 use super::super::packet::{Data, pieces};
 use super::{Address, Group, LEFT_OUT_PAUSE_MS, Output};
 
-/// A message of which pieces are missing.
+/// A message that is being reassembled.
 #[derive(Debug)]
 pub(super) struct Partial {
     number: u64,
@@ -70,7 +72,7 @@ impl Group {
     }
 }
 
-/// FNV-1a of 64 bits.
+/// Adds `value` to a 64-bit FNV-1a digest.
 fn mix(digest: u64, value: u64) -> u64 {
     let start = if digest == 0 { 0xcbf2_9ce4_8422_2325 } else { digest };
     value

@@ -1,16 +1,15 @@
-//! The pure heart of the engine: views out of Corosync's closed process group.
+//! Pure state machine that forms views from Corosync's closed process group (CPG).
 //!
-//! Corosync tells which processes are in the group, in the order of their messages, but not which runs of a daemon
-//! they are, nor which of them came here together. So views are agreed by messages in that same order: after any
-//! change one member sends a *query*; at that place of the order each member notes what it has delivered, and
-//! answers with a *hello*; when all have answered the asker sends the *install*, which is the view. Any change in
-//! between makes it void, for all alike, since all see the same order. From its hello to the install a member sends
-//! no data; so nothing that was sent in a view is lost by the next one, unless the ring itself broke: with the ring a
-//! view's order ends, since the next ring may hold others who have seen another rest of it.
+//! Corosync reports the group's processes in order with their messages, but not their incarnations, nor which of them come from
+//! the same view. So members agree on views by messages in that order. After a change, one member sends a *query*. On its
+//! delivery, each member records what it has delivered, and replies with a *hello*. When all have replied, the initiator sends
+//! the *install* with the view. Any change in between aborts the attempt on all members alike. A member sends no data between its
+//! hello and the install, so a view change loses no message unless the ring broke. A view's order ends with its ring, because
+//! hosts of the next ring may have received different last messages.
 //!
-//! Members whose hellos name the same place pass together. If one that is still (or again) there does not, or a host
-//! that was there left in between, those who pass together first get a view of themselves: nothing that was away is
-//! ever hidden. Corosync does not name a host that is back in time; the new run of Corosync in its hello tells.
+//! Members whose hellos name the same position in the order move on together. If another member of their view names a different
+//! one, or a host left and returned, they first get an intermediate view of only themselves. So no absence is ever hidden.
+//! Corosync does not report a host that restarts fast enough: only the new Corosync run ID in its hello reveals that.
 
 mod data;
 mod passage;
@@ -24,59 +23,58 @@ use super::packet::{Hello, Install, KnownRing, PROTOCOL_VERSION, Packet, PacketE
 use data::Partial;
 use passage::{Passage, compose, passage};
 
-/// How long a group waits for the query of the member whose turn it is; each further one waits longer by `TURN_MS`.
+/// Time to wait for the first member's query before sending one. Each position in the group adds `TURN_MS`.
 const QUERY_PATIENCE_MS: u64 = 1000;
 const TURN_MS: u64 = 300;
 
-/// How long the asker waits for hellos; whoever has not answered by then is left out.
+/// Timeout for hellos. The initiator excludes members that have not replied by then.
 const HELLO_PATIENCE_MS: u64 = 2000;
 
-/// How long a member waits, before its hello, for Corosync's other word about the ring.
+/// Time that a member delays its query or hello while one of Corosync's two notifications of the ring is missing.
 const RING_PATIENCE_MS: u64 = 700;
 
-/// How long an attempt may take before the next one.
+/// Timeout of an attempt to form a view. Then the next one may begin.
 const ATTEMPT_MS: u64 = 4000;
 
-/// When a member that was left out asks to be let in again.
+/// Delay before an excluded member tries to rejoin.
 const LEFT_OUT_PAUSE_MS: u64 = 500;
 
-/// Lists of hosts that left are kept for at most this many rings.
+/// Limit of rings for which the departed hosts are kept.
 const RINGS_REMEMBERED_MAXIMUM: usize = 64;
 
-/// A process in the group, as Corosync names it.
+/// A process in the group, as Corosync identifies it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Address {
     pub(super) host: HostId,
     pub(super) process: u32,
 }
 
-/// What Corosync and the daemon tell.
+/// An event from Corosync or the daemon. "Ordered" events arrive in sequence with the group's messages.
 #[derive(Debug)]
 pub(super) enum Input {
-    /// The processes in the group changed, in the order. With `ring_follows` the new ring's name comes next.
+    /// The group's processes changed (ordered). If `ring_follows` is set, the new ring's ID comes next.
     Processes { processes: BTreeSet<Address>, ring_follows: bool },
-    /// The ring changed, in the order.
+    /// The ring changed (ordered).
     Ring { id: RingId, hosts: BTreeSet<HostId> },
-    /// The ring changed, told beside the order.
+    /// The ring changed, as the quorum service reports it (not ordered).
     Hosts { ring: RingId, hosts: BTreeSet<HostId>, left: BTreeSet<HostId> },
-    /// Whether a ring has quorum, told beside the order.
+    /// Whether a ring has quorum (not ordered).
     Quorum { ring: RingId, quorate: bool },
-    /// A packet, in the order.
+    /// A packet arrived (ordered).
     Packet { from: Address, bytes: Vec<u8> },
-    /// The daemon sends.
+    /// The daemon sends a message.
     Send(Vec<u8>),
-    /// The daemon has been told already that the view is lost.
+    /// Drops the view. The daemon has already been notified of the loss.
     Reset,
 }
 
-/// What is to be done.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Output {
-    /// To the group.
+    /// Multicast this packet to the group.
     Cast(Vec<u8>),
-    /// To the daemon.
+    /// Deliver this to the daemon.
     Deliver(Delivery),
-    /// The group cannot be shared with one of its members: leave it for a while.
+    /// Leave the group for a while, because a member uses an older protocol.
     Withdraw,
 }
 
@@ -86,19 +84,19 @@ struct Current {
     token: Token,
     view: View,
     addresses: BTreeMap<HostId, u32>,
-    /// The runs of Corosync on hosts that have not left since these were told.
+    /// Corosync's run ID on each host that has not left since it reported the ID.
     runs: BTreeMap<HostId, u64>,
     count: u64,
     digest: u64,
-    /// Its ring is over: nothing more is delivered in it.
+    /// Whether the view's ring has ended. No more messages are delivered in the view then.
     over: bool,
 }
 
-/// A running attempt.
+/// An attempt to form a view.
 #[derive(Debug)]
 struct Attempt {
     token: Token,
-    /// Where this member was when the query came.
+    /// This member's position in the order when the query arrived.
     stay: Option<Stay>,
     greeted: bool,
     began_ms: u64,
@@ -111,7 +109,7 @@ struct Attempt {
 pub(super) struct Group {
     me: MemberId,
     process: u32,
-    /// The run of Corosync that this member is connected to.
+    /// ID of the Corosync run that this member is connected to.
     run: Option<u64>,
     processes: BTreeSet<Address>,
     ring: Option<(RingId, BTreeSet<HostId>)>,
@@ -122,7 +120,7 @@ pub(super) struct Group {
     quorum_delivered: Option<(RingId, bool)>,
     current: Option<Current>,
     attempt: Option<Attempt>,
-    /// A view must be formed, since then.
+    /// The time since which a new view is needed, in monotonic milliseconds.
     wanted_since: Option<u64>,
     query_at: u64,
     held: VecDeque<Vec<u8>>,
@@ -170,7 +168,7 @@ impl Group {
         self.current.is_some()
     }
 
-    /// Bytes that wait for the next view.
+    /// Size of the messages that wait for the next view.
     pub(super) fn held_bytes(&self) -> usize {
         self.held_bytes
     }
@@ -180,12 +178,12 @@ impl Group {
         !self.held.is_empty()
     }
 
-    /// There is a connection to Corosync; `run` tells this run of it from others on this host.
+    /// Records a new connection to Corosync. `run` distinguishes this run of Corosync from others on this host.
     pub(super) fn connected(&mut self, run: Option<u64>) {
         self.run = run;
     }
 
-    /// The connection to Corosync is gone, and everything that was known by it.
+    /// Drops the view and all state from Corosync, after the connection was lost.
     pub(super) fn disconnected(&mut self, reason: &str) {
         self.lose(reason);
         self.processes.clear();
@@ -220,7 +218,7 @@ impl Group {
                 while self.left.len() > RINGS_REMEMBERED_MAXIMUM {
                     self.left.pop_first();
                 }
-                // A member that has joined a ring since it knows its name only from beside the order.
+                // A member that joined the group after the ring had formed knows the ring only from the unordered notification.
                 let newer = self.current.as_ref().is_some_and(|now| now.view.ring.sequence < ring.sequence);
                 self.told = Some((ring, hosts));
                 if newer && self.ring.is_none() {
@@ -268,7 +266,7 @@ impl Group {
         due.into_iter().min()
     }
 
-    /// A view must be formed: what was under way is void. Who is first in the group asks.
+    /// Aborts any attempt and schedules a new one. The first process in the group sends the query.
     fn want(&mut self, now: Now, pause_ms: u64) {
         self.attempt = None;
         self.wanted_since = Some(now.monotonic_ms);
@@ -284,7 +282,7 @@ impl Group {
         self.partial.clear();
     }
 
-    /// How many processes are before this one.
+    /// Returns this process's position in the group.
     fn turn(&self) -> u64 {
         self.processes.iter().position(|address| *address == self.address()).unwrap_or(0) as u64
     }
@@ -293,7 +291,7 @@ impl Group {
         Address { host: self.me.host, process: self.process }
     }
 
-    /// Does what is due.
+    /// Sends the query, the hello or the install, if one is due.
     fn act(&mut self, now: Now) {
         let Some(since) = self.wanted_since else { return };
         let ring_missing = self.ring_follows && now.monotonic_ms < since + RING_PATIENCE_MS;
@@ -311,7 +309,7 @@ impl Group {
         self.install_if_complete(now);
     }
 
-    /// Whether both words of Corosync about the ring are there, and mean the same ring.
+    /// Whether the unordered notification of the ring has arrived, and is at least as new as the ordered one.
     fn knows_ring(&self) -> bool {
         match (&self.ring, &self.told) {
             (Some((ring, _)), Some((told, _))) => told.sequence >= ring.sequence,
@@ -345,7 +343,7 @@ impl Group {
             ring,
             previous: attempt.stay,
             gone,
-            // Two views of one ring may be formed by members that never met: time keeps their names apart.
+            // Members that never met may form two views in one ring. The wall clock keeps their IDs distinct.
             sequence: (self.last_sequence + 2).max(now.wall_ms * 2),
             run: self.run,
             runs: self.current.as_ref().map(|current| current.runs.clone()).unwrap_or_default(),
@@ -390,7 +388,7 @@ impl Group {
                 ));
                 self.outputs.push_back(Output::Withdraw);
             }
-            // Who speaks a later version withdraws by itself.
+            // A member with a newer protocol version withdraws by itself.
             Err(error) => tracing::warn!(host = %from.host, "a packet of the group cannot be read: {error}"),
         }
     }
@@ -462,7 +460,7 @@ impl Group {
         }
     }
 
-    /// The last word about quorum is given again after a loss, which forgets it.
+    /// Delivers the quorum state if it has changed. It is repeated after the loss of a view, which clears it.
     fn tell_quorum(&mut self) {
         let Some((ring, quorate)) = self.quorum else { return };
         if self.quorum_delivered != self.quorum {
@@ -471,13 +469,13 @@ impl Group {
         }
     }
 
-    /// Says why there is no view, also when there was none.
+    /// Drops the view and reports the reason to the daemon, even if there was no view.
     fn lose_by_name(&mut self, reason: &str) {
         self.outputs.push_back(Output::Deliver(Delivery::Lost { reason: reason.to_owned() }));
         self.forget_view();
     }
 
-    /// Leaves the view, and says why.
+    /// Drops the view and, if there was one, reports the reason to the daemon.
     fn lose(&mut self, reason: &str) {
         if self.current.is_some() {
             self.outputs.push_back(Output::Deliver(Delivery::Lost { reason: reason.to_owned() }));

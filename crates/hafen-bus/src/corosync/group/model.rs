@@ -1,11 +1,11 @@
-//! A model of Corosync, as unkind as its documents allow, with a group at each process.
+//! A test model of Corosync with a `Group` in each process. It behaves as badly as Corosync's documentation allows.
 
 use hafen_protocol::Transmission;
 use hafen_protocol::conformance::{Cluster, HOSTS};
 
 use super::*;
 
-/// Draws from a seed (splitmix64).
+/// Seeded random number generator (splitmix64).
 struct Dice(u64);
 
 impl Dice {
@@ -39,16 +39,16 @@ struct Ring {
 struct Process {
     member: MemberId,
     group: Group,
-    /// The processes that it was told last.
+    /// The group's processes, as last reported to this one.
     known: BTreeSet<Address>,
     joined: bool,
     delivered: usize,
-    /// Packets that have no place in the order yet.
+    /// Packets that are not ordered yet.
     unsent: VecDeque<Vec<u8>>,
-    /// What is told beside the order.
+    /// Pending unordered notifications, each with its due time.
     beside: VecDeque<(u64, Side)>,
     leaving: bool,
-    /// It does nothing until then.
+    /// The process is suspended until this time.
     asleep_until: u64,
 }
 
@@ -60,7 +60,7 @@ enum Side {
 
 struct Host {
     ring: usize,
-    /// Names the run of its Corosync, by the ring that it began with.
+    /// ID of its Corosync run: the sequence number of its first ring.
     run: u64,
     process: Option<u32>,
 }
@@ -77,7 +77,7 @@ pub(super) struct Model {
     next_process: u32,
     last_sequence: u64,
     out: Vec<(MemberId, Delivery)>,
-    /// Processes that stop for seconds.
+    /// Whether processes are randomly suspended for seconds.
     pub(super) naps: bool,
 }
 
@@ -107,7 +107,7 @@ impl Model {
         self.form_at.get_or_insert(self.now + delay);
     }
 
-    /// Puts the hosts of a part into a new ring. Those who come from one ring first deliver the same of its order.
+    /// Forms a new ring from the hosts of a partition. Hosts from the same old ring first deliver the same entries of it.
     fn form(&mut self, hosts: &BTreeSet<HostId>) {
         self.last_sequence += 4 + self.dice.below(3) as u64;
         let representative = hosts.first().copied().unwrap_or(HostId(0));
@@ -128,7 +128,7 @@ impl Model {
             .filter(|(address, process)| hosts.contains(&address.host) && process.joined)
             .map(|(&address, _)| address)
             .collect();
-        // A host that is back so soon that its old ring was never formed without it may be named by nobody.
+        // A host that restarts before a ring has formed without it may not be reported as having left.
         let forgets = self.dice.chance(30);
         for (old, together) in entered {
             let mut left: BTreeSet<HostId> = self.rings[old].hosts.difference(&together).copied().collect();
@@ -147,7 +147,7 @@ impl Model {
         }
     }
 
-    /// Corosync's words at a ring's change, to one process.
+    /// Sends Corosync's notifications of a ring change to one process.
     fn enter(
         &mut self,
         address: Address,
@@ -163,7 +163,7 @@ impl Model {
         let Some(process) = self.processes.get_mut(&address) else { return };
         process.delivered = 0;
         if process.joined {
-            // First those who went, then those who came, then the ring.
+            // Corosync reports the processes that left, then those that joined, then the ring.
             let stayed: BTreeSet<Address> =
                 process.known.iter().filter(|other| together.contains(&other.host)).copied().collect();
             if stayed != process.known {
@@ -182,8 +182,8 @@ impl Model {
         self.collect(address);
     }
 
-    /// The end of a ring's order for those who stay together: all deliver up to the same place, and beyond it what is
-    /// their own.
+    /// Ends a ring's order for the hosts that stay together. All deliver the entries up to the same position, and after it only
+    /// those from these hosts.
     fn finish(&mut self, old: usize, together: &BTreeSet<HostId>) {
         let addresses: Vec<Address> =
             self.processes.keys().filter(|address| together.contains(&address.host)).copied().collect();
@@ -220,7 +220,7 @@ impl Model {
             Entry::Joined(other) => {
                 if other == address {
                     process.joined = true;
-                    // Who joins is told of all who were there before.
+                    // A joining process is notified of all earlier members.
                     let mut processes = BTreeSet::new();
                     for entry in &self.rings[ring].log[..process.delivered] {
                         match entry {
@@ -251,7 +251,7 @@ impl Model {
         self.collect(address);
     }
 
-    /// Takes what a process wants.
+    /// Drains the outputs of a process's group.
     fn collect(&mut self, address: Address) {
         let Some(process) = self.processes.get_mut(&address) else { return };
         while let Some(output) = process.group.poll_output() {
@@ -263,7 +263,7 @@ impl Model {
         }
     }
 
-    /// Whether a ring is still one.
+    /// Whether all hosts of a ring are up and in one partition.
     fn whole(&self, ring: usize) -> bool {
         let ring = &self.rings[ring];
         ring.hosts.iter().all(|host| self.hosts.contains_key(host))
@@ -293,7 +293,7 @@ impl Model {
         }
     }
 
-    /// A process's turn: what is told beside the order, its time, its sending, its deliveries.
+    /// Runs one step of a process: unordered notifications, timers, sending and deliveries.
     fn turn(&mut self, address: Address) {
         let (now, ring) = (self.clock(), self.hosts[&address.host].ring);
         if self.naps && self.dice.below(15_000) == 0 {
@@ -320,12 +320,12 @@ impl Model {
         }
         self.collect(address);
         let whole = self.whole(ring);
-        // A broken ring may still order for one of its hosts.
+        // A broken ring may still order packets for one of its hosts.
         if whole || self.dice.chance(3) {
             self.order(address, ring);
         }
         for _ in 0..self.dice.below(4) {
-            // What is ordered in a broken ring reaches its sender alone.
+            // Packets ordered in a broken ring may reach only their sender.
             if whole || self.dice.chance(10) {
                 self.deliver(address, ring);
             }
@@ -386,7 +386,7 @@ impl Cluster for Model {
         let ring = &mut self.rings[host.ring];
         let (id, hosts) = (ring.id, ring.hosts.clone());
         let quorate = hosts.len() * 2 > HOSTS as usize;
-        // The members that came along from former rings are in nobody's log of this one.
+        // Members that came from earlier rings have no entry in this ring's log.
         let mut known: BTreeSet<Address> = BTreeSet::new();
         for (&other, process) in &self.processes {
             let here = hosts.contains(&other.host) && process.joined;

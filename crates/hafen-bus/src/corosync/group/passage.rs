@@ -1,4 +1,6 @@
-//! The next view, and how each member comes to it.
+//! Computes the next view from the hellos, and each member's transition to it. Two consecutive views could hide that a host was
+//! away in between, or that members delivered different messages. In those cases the members that stayed together first get an
+//! intermediate view without the others. Otherwise the node would assume that its peers share its state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,11 +9,11 @@ use hafen_protocol::{HostId, View};
 use super::super::packet::{Hello, Install, Joined, Token};
 use super::Address;
 
-/// The view that follows from the members' answers; none when nobody knows the ring.
+/// Builds the next view from the hellos. `None` if no member knows the ring.
 pub(super) fn compose(token: Token, hellos: &BTreeMap<Address, Hello>) -> Option<Install> {
     let known = hellos.values().filter_map(|hello| hello.ring.as_ref());
     let ring = known.max_by_key(|ring| (ring.in_order, ring.id))?;
-    // Corosync does not name a host that is back before its old ring was formed without it: its new run does.
+    // Corosync does not report a host that restarts before a ring has formed without it. Its new run ID reveals the restart.
     let returned = |runs: &BTreeMap<HostId, u64>| -> BTreeSet<HostId> {
         let began = hellos.values().filter_map(|hello| Some((hello.member.host, hello.run?)));
         began
@@ -38,13 +40,13 @@ pub(super) fn compose(token: Token, hellos: &BTreeMap<Address, Hello>) -> Option
     Some(Install { token, ring: ring.id, hosts: ring.hosts.clone(), sequence, members })
 }
 
-/// How a member comes from its view to the next one.
+/// A member's transition from its view to the next.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Passage {
     Direct,
-    /// By a view of those who pass together.
+    /// Via an intermediate view of the members that stayed together.
     Through(View),
-    /// There is no name left for a view in between.
+    /// No view ID is free for an intermediate view, so the view is reported as lost.
     Broken,
 }
 
@@ -71,7 +73,7 @@ pub(super) fn passage(
         return Passage::Direct;
     }
     let (mut ring, mut sequence) = (after.ring, after.sequence);
-    // Others may pass apart from these at the same place: each group's view has a name of its own.
+    // Other subgroups may get their own intermediate views at the same point. Each needs a distinct ID.
     ring.representative = together.keys().next().copied().unwrap_or(me);
     if before.ring == after.ring {
         sequence -= 1;

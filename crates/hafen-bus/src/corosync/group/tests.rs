@@ -1,4 +1,4 @@
-//! The contract's tests over groups in a model of Corosync.
+//! Runs the bus conformance tests against `Group` in a model of Corosync.
 
 use hafen_protocol::Incarnation;
 use hafen_protocol::conformance::{SCRIPTS, storm};

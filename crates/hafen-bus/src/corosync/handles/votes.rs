@@ -1,7 +1,8 @@
 //! Lowers the expected votes after an operator has confirmed that hosts are off.
 //!
-//! Corosync never expects fewer votes than the members and the quorum device have together, even if the device has failed. The last
-//! of two hosts could then never go on. So the device's votes are set to 0 until the members have a majority without them.
+//! Corosync never expects fewer votes than the members and the quorum device have together, even if the device has failed. The
+//! last of two hosts could then never regain quorum. So the device's votes are set to 0 until the members have a majority without
+//! them.
 
 use std::collections::BTreeSet;
 
@@ -11,10 +12,11 @@ use rust_corosync::{NodeId, cmap, cpg, votequorum};
 use super::{CorosyncError, Handles, failure, refusal};
 
 const DEVICE_VOTES: &str = "quorum.device.votes";
-/// The device's votes while they are suspended. It is in Corosync's map, so it lasts as long as the change does.
+/// Key that saves the device's votes while they are suspended. It is in Corosync's map, so it lasts exactly as long as the
+/// change.
 const SUSPENDED: &str = "hafen.suspended_device_votes";
 
-/// The votes as Corosync counts them now.
+/// The current votes, as Corosync counts them.
 struct Votes {
     handle: votequorum::Handle,
     own: votequorum::NodeInfo,
@@ -58,7 +60,7 @@ impl Handles {
             .map_err(|error| failure("change the quorum device's votes", error))
     }
 
-    /// Ends the wait for these hosts, and no longer expects their votes.
+    /// Cancels `wait_for_all` and, if the ring has no quorum, stops expecting the votes of these hosts.
     pub(in crate::corosync) fn proceed_without(
         &self,
         without: &BTreeSet<HostId>,
@@ -71,7 +73,7 @@ impl Handles {
         }
         let device = self.number(DEVICE_VOTES).unwrap_or(0);
         if votes.missing.iter().all(|(host, _)| without.contains(host)) {
-            // A device has no other partition to vote for.
+            // All missing hosts are off, so the device has no other partition to vote for.
             if device > 0 && votes.present <= device {
                 self.set_votes(SUSPENDED, device)?;
                 self.set_votes(DEVICE_VOTES, 0)?;
@@ -85,7 +87,8 @@ impl Handles {
         votes.lower_to(votes.own.highest_expected.max(votes.own.node_expected_votes).max(configured) - off)
     }
 
-    /// Gives a suspended device its votes back once that cannot cost quorum. Until then a reload of corosync.conf must not.
+    /// Restores a suspended device's votes once that cannot cost quorum. Until then, suspends them again if a reload of
+    /// corosync.conf has restored them.
     pub(in crate::corosync) fn follow_suspended_device(&self) -> Result<(), CorosyncError> {
         let Some(device) = self.number(SUSPENDED).filter(|votes| *votes > 0) else { return Ok(()) };
         let votes = self.votes()?;

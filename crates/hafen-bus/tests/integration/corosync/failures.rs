@@ -1,4 +1,4 @@
-//! Corosyncs that die, stop, hang or are not there, and what else happens to real hosts.
+//! The `corosync` engine when Corosync dies, stops, hangs or is not running, and under other events on real hosts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
@@ -11,7 +11,7 @@ use hafen_sys::Signal;
 use super::net::{Net, NetSettings, PATIENCE, unable};
 use super::peers::{Peers, member};
 
-/// A cluster, and everything that its daemons were told.
+/// A cluster, and everything that was delivered to its daemons.
 struct Observed {
     peers: Peers,
     history: History,
@@ -35,7 +35,7 @@ impl Observed {
         }
     }
 
-    /// All hosts are up, each with a daemon, and share a view with quorum.
+    /// Starts all hosts with a daemon each, and waits until they share a quorate view.
     fn together(hosts: u32) -> Observed {
         let mut observed = Observed::new(NetSettings::hosts(hosts));
         for host in 1..=hosts {
@@ -132,7 +132,7 @@ fn a_corosync_that_dies_or_is_stopped_is_named_and_comes_back() {
         observed.peers.net.start_corosync(HostId(3));
         observed.wait_together(&[one, two, three]);
     }
-    // Back before the others have missed it: that it was away is not hidden.
+    // Corosync is back before the other hosts miss it. The interruption is still reported.
     observed.peers.net.end_corosync(HostId(2), Signal::KILL);
     observed.peers.net.start_corosync(HostId(2));
     observed.wait("its end is told", |observed| {
@@ -233,7 +233,7 @@ fn one_alone_proceeds_without_hosts_that_a_human_has_proven_off() {
     let without = [HostId(2), HostId(3)].into();
     observed.peers.transmit(one, Transmission::ProceedWithout(without));
     observed.wait_together(&[one]);
-    // Those who come after all are welcome, and quorum stays.
+    // A host that comes up later can still join, and quorum is kept.
     observed.peers.host_up(HostId(2));
     observed.peers.join(member(2, 1));
     observed.wait_together(&[one, member(2, 1)]);

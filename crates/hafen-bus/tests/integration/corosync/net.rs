@@ -11,10 +11,10 @@ use std::time::{Duration, Instant};
 use hafen_protocol::HostId;
 use hafen_sys::{Namespaces, PidFd, spawn_in_new, spawn_inside};
 
-/// The bound of every wait: far beyond what a loaded machine needs.
+/// Timeout of every wait, far longer than a loaded machine needs.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Parts of a partition, at most.
+/// Number of bridges, which limits the parts of a partition.
 const BRIDGES: usize = 8;
 
 /// Whether these tests are skipped.
@@ -22,7 +22,6 @@ pub(crate) fn unable() -> bool {
     !hafen_testing::require_root() || !hafen_testing::require_program("corosync")
 }
 
-/// Waits until something holds.
 pub(crate) fn until(what: &str, mut holds: impl FnMut() -> bool) {
     let begin = Instant::now();
     while !holds() {
@@ -31,11 +30,10 @@ pub(crate) fn until(what: &str, mut holds: impl FnMut() -> bool) {
     }
 }
 
-/// How a net is configured.
 #[derive(Debug, Clone)]
 pub(crate) struct NetSettings {
     pub(crate) hosts: u32,
-    /// Lines of the section `quorum`.
+    /// Extra lines for the `quorum` section of corosync.conf.
     pub(crate) quorum: String,
     /// Corosync's token timeout.
     pub(crate) token_ms: u32,
@@ -47,7 +45,7 @@ impl NetSettings {
     }
 }
 
-/// A host that is up. When it is dropped, everything in it has ended.
+/// A running host. Dropping it ends all its processes.
 struct Host {
     init: Child,
     handle: PidFd,
@@ -57,7 +55,7 @@ struct Host {
 impl Drop for Host {
     fn drop(&mut self) {
         let _ = self.init.kill();
-        // The init's end waits until all that it took along is reaped.
+        // The init process does not finish exiting until all other processes of its namespace are reaped.
         if let Some(mut corosync) = self.corosync.take() {
             let _ = corosync.wait();
         }
@@ -65,7 +63,7 @@ impl Drop for Host {
     }
 }
 
-/// The hosts and what joins them; it is all gone when this is dropped.
+/// The hosts and their switch. Dropping it removes all of them.
 pub(crate) struct Net {
     pub(crate) settings: NetSettings,
     pub(crate) folder: tempfile::TempDir,
@@ -82,7 +80,7 @@ impl Drop for Net {
     }
 }
 
-/// A shell that is killed when the thread that starts it ends, however that comes about.
+/// Returns a shell command that is killed when the thread that spawned it ends, for whatever reason.
 fn holder(script: &str) -> Command {
     let mut command = Command::new("setpriv");
     command.args(["--pdeathsig", "KILL", "sh", "-c", script]).stdin(Stdio::null());
@@ -90,13 +88,13 @@ fn holder(script: &str) -> Command {
 }
 
 impl Net {
-    /// The hosts' folders and the switch; no host is up.
+    /// Creates the hosts' folders and the switch. No host is booted yet.
     pub(crate) fn new(settings: NetSettings) -> Net {
         let folder = tempfile::Builder::new().prefix("hcs").tempdir().expect("a folder");
         let switch = spawn_in_new(holder("exec sleep infinity"), Namespaces::NETWORK).expect("a switch");
         let switch_handle = PidFd::open(switch.id()).expect("the switch runs");
         let net = Net { settings, folder, hosts: BTreeMap::new(), switch, switch_handle };
-        // The namespace is entered between fork and exec: until then the process is still in ours.
+        // The child enters its namespace between fork and exec. Until then it is still in ours.
         until("the switch has a network of its own", || {
             let network = |process: &str| fs::read_link(format!("/proc/{process}/ns/net")).ok();
             network(&net.switch.id().to_string()) != network("self")
@@ -116,7 +114,7 @@ impl Net {
         self.folder.path().join(format!("host{host}"))
     }
 
-    /// Writes the configuration of all hosts, with these hosts in it.
+    /// Writes corosync.conf for every host, with `listed` as the node list.
     pub(crate) fn write_configuration(&self, listed: impl Iterator<Item = u32> + Clone) {
         let nodes: String = listed
             .map(|host| {
@@ -140,7 +138,7 @@ impl Net {
         }
     }
 
-    /// Runs `ip` in the switch.
+    /// Runs a batch of `ip` commands in the switch's namespace.
     fn ip(&self, batch: &str) {
         let mut command = Command::new("ip");
         command.args(["-force", "-batch", "-"]).stdin(Stdio::piped()).stderr(Stdio::null());
@@ -194,7 +192,6 @@ impl Net {
         until("the host has booted", || ready.exists());
     }
 
-    /// Starts a host's Corosync.
     pub(crate) fn start_corosync(&mut self, host: HostId) {
         let log = self.host_folder(host).join("corosync.log");
         let log = fs::File::options().create(true).append(true).open(log).expect("a log");
@@ -210,26 +207,25 @@ impl Net {
         self.hosts.get(&host).and_then(|host| host.corosync.as_ref()).map(Child::id).expect("Corosync runs")
     }
 
-    /// Sends a signal to a host's Corosync.
     pub(crate) fn signal_corosync(&self, host: HostId, signal: hafen_sys::Signal) {
         hafen_sys::kill_process(self.corosync(host), signal).expect("Corosync runs");
     }
 
-    /// Ends a host's Corosync by a signal.
+    /// Signals a host's Corosync and waits for it to exit.
     pub(crate) fn end_corosync(&mut self, host: HostId, signal: hafen_sys::Signal) {
         self.signal_corosync(host, signal);
         let corosync = self.hosts.get_mut(&host).and_then(|host| host.corosync.take());
         corosync.expect("Corosync runs").wait().expect("Corosync ends");
     }
 
-    /// Ends everything in a host at once. Whoever started programs in it must reap them before `host_down`.
+    /// Kills all processes of a host at once. The caller must reap the programs that it started there before `host_down`.
     pub(crate) fn cut_power(&mut self, host: HostId) {
         if let Some(host) = self.hosts.get_mut(&host) {
             let _ = host.init.kill();
         }
     }
 
-    /// Cuts a host's power, in which no other programs were started or all are reaped.
+    /// Powers a host off. Programs that the caller started there must have been reaped.
     pub(crate) fn host_down(&mut self, host: HostId) {
         self.hosts.remove(&host);
     }
@@ -240,7 +236,7 @@ impl Net {
         spawn_inside(command, handle, Namespaces::HOST).expect("the program starts")
     }
 
-    /// Runs a program in a host to its end; its standard output.
+    /// Runs a program in a host to completion and returns its standard output.
     pub(crate) fn run(&self, host: HostId, program: &str, arguments: &[&str]) -> String {
         let mut command = Command::new(program);
         command.args(arguments).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
@@ -265,7 +261,7 @@ impl Net {
         self.partition(&[(1..=self.settings.hosts).map(HostId).collect()]);
     }
 
-    /// What the hosts' Corosyncs wrote, for a failing test.
+    /// Returns the Corosync logs of all hosts, for the message of a failing test.
     pub(crate) fn logs(&self) -> String {
         let log = |host| fs::read_to_string(self.host_folder(HostId(host)).join("corosync.log"));
         (1..=self.settings.hosts)
@@ -274,7 +270,7 @@ impl Net {
     }
 }
 
-/// Where something is in the net's folder.
+/// Returns the path of a file in the net's folder.
 pub(crate) fn path_in(net: &Net, name: &str) -> PathBuf {
     Path::new(net.folder.path()).join(name)
 }

@@ -1,4 +1,4 @@
-//! Processes in the hosts of a net that each run one bus, and the contract's cluster made of them.
+//! Processes that each run one bus inside a test host, and the conformance tests' `Cluster` built from them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -19,12 +19,12 @@ use tokio::sync::mpsc;
 
 use super::net::{Net, PATIENCE, path_in};
 
-/// The environment of a process that runs a bus: where it reports, and who it is.
+/// Environment variables of a bus process: the socket that it reports to, and its member ID.
 const SOCKET_VARIABLE: &str = "HAFEN_BUS_TEST_SOCKET";
 const HOST_VARIABLE: &str = "HAFEN_BUS_TEST_HOST";
 const INCARNATION_VARIABLE: &str = "HAFEN_BUS_TEST_INCARNATION";
 
-/// The port of streams.
+/// TCP port for streams.
 const PORT: u16 = 5410;
 
 pub(crate) fn member(host: u32, incarnation: u64) -> MemberId {
@@ -35,7 +35,7 @@ pub(crate) fn runtime() -> Runtime {
     tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime")
 }
 
-/// Started by the other tests in a host; alone it does nothing.
+/// Entry point of the bus processes that other tests start in a host. Does nothing when run on its own.
 #[test]
 fn a_process_with_a_bus() {
     let variable = |name| std::env::var(name).ok();
@@ -49,7 +49,7 @@ async fn peer(socket: PathBuf, me: MemberId) {
     let (read, mut write) = UnixStream::connect(socket).await.expect("the test listens").into_split();
     write.write_all(&ToHub::Process(me).to_bytes()).await.expect("the test listens");
     let everywhere = std::net::Ipv4Addr::UNSPECIFIED.into();
-    // The run before this one may still be leaving.
+    // The previous incarnation may still hold the port.
     let begin = Instant::now();
     let streams = loop {
         match PlainTransport::listen(me.host, everywhere, PORT).await {
@@ -78,7 +78,7 @@ async fn peer(socket: PathBuf, me: MemberId) {
         let _ = write.write_all(&FromHub::Left.to_bytes()).await;
     };
     tokio::select! {
-        // The test's end.
+        // The test has ended.
         () = orders => {}
         () = deliveries => {}
     }
@@ -90,7 +90,7 @@ struct Peer {
     write: Option<OwnedWriteHalf>,
 }
 
-/// The contract's cluster: real Corosyncs, and a process for each daemon.
+/// Cluster for the conformance tests: real Corosyncs, and a process for each daemon.
 pub(crate) struct Peers {
     pub(crate) net: Net,
     runtime: Runtime,
@@ -118,7 +118,7 @@ impl Peers {
         Peers { net, runtime, listener, peers: BTreeMap::new(), gathered, deliveries }
     }
 
-    /// Starts a daemon on a host, whoever it takes itself for.
+    /// Starts a daemon on `host` with the identity `member`, which may name another host.
     pub(crate) fn join_on(&mut self, host: HostId, member: MemberId) {
         if !self.net.is_up(host) {
             return;

@@ -1,4 +1,4 @@
-//! A hub in a thread of its own, and hosts and daemons that speak to it over real sockets.
+//! A hub in its own thread, and hosts and daemons that connect to it over real sockets.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -66,13 +66,13 @@ impl Drop for HubThread {
     }
 }
 
-/// A daemon: its deliveries are gathered by a task.
+/// A daemon's sender, and the task that collects its deliveries.
 struct Daemon {
     sender: BusSender,
     gather: Task<()>,
 }
 
-/// Three hosts at a hub.
+/// Three hosts connected to a hub.
 pub(crate) struct SocketCluster {
     runtime: Runtime,
     socket: PathBuf,

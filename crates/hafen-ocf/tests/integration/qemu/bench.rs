@@ -1,4 +1,4 @@
-//! A bench for virtual machines: a folder that all hosts share, hosts, and what the guests left on disk and serial port.
+//! Fixture for VM tests: a shared folder, two hosts, and access to what guests wrote to their disk and serial port.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,12 +11,12 @@ use std::time::{Duration, Instant};
 use hafen_ocf::qemu::instance::Instance;
 use hafen_sys::{ProcessIdentity, Signal, kill_process};
 
-/// Tells this program to be an agent: `AGENT ACTION`.
+/// Environment variable that makes the test binary run as an agent. Its value is `AGENT ACTION`.
 const CALL_VARIABLE: &str = "HAFEN_OCF_TEST_CALL";
-/// The bound of every wait: far beyond what a loaded machine needs.
+/// Timeout of every wait. It is far longer than a loaded test machine needs.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(180);
 
-/// Not a test: the agent's own process, when this program is started as one.
+/// Not a test: the entry point when the test binary is started as an agent.
 #[test]
 fn agent_process() {
     if let Ok(call) = std::env::var(CALL_VARIABLE) {
@@ -25,7 +25,7 @@ fn agent_process() {
     }
 }
 
-/// Where the guest's kernel and initramfs are. Skips the test if QEMU is missing.
+/// Returns the folder with the guest's kernel and initramfs. Skips the test if QEMU is missing.
 pub(crate) fn guest() -> Option<&'static Path> {
     static GUEST: OnceLock<PathBuf> = OnceLock::new();
     let find = || {
@@ -41,7 +41,7 @@ pub(crate) fn guest() -> Option<&'static Path> {
     hafen_testing::require_program("qemu-system-x86_64").then(|| GUEST.get_or_init(find).as_path())
 }
 
-/// Waits for an answer, within a bound.
+/// Polls `look` until it returns a value. Panics on timeout.
 pub(crate) fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     let begin = Instant::now();
     loop {
@@ -53,10 +53,10 @@ pub(crate) fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T 
     }
 }
 
-/// One report of a guest.
+/// One heartbeat line from a guest.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Heartbeat {
-    /// The boot that it comes from.
+    /// ID of the guest's boot.
     pub(crate) boot: String,
     /// The count on the guest's disk.
     pub(crate) count: u64,
@@ -71,7 +71,7 @@ impl Heartbeat {
     }
 }
 
-/// One virtual machine, `vm1`, and two hosts that may run it. Ends every process that it started when it is dropped.
+/// One VM, `vm1`, and two hosts that may run it. Dropping it kills every process that it started.
 pub(crate) struct Bench {
     folder: tempfile::TempDir,
     parameters: BTreeMap<String, String>,
@@ -79,7 +79,7 @@ pub(crate) struct Bench {
 }
 
 impl Bench {
-    /// A fresh disk, nothing running; none when there is no QEMU.
+    /// Creates a fixture with an empty disk and nothing running. Returns `None` if QEMU is missing.
     pub(crate) fn new(more_append: &str) -> Option<Self> {
         let guest = guest()?;
         let folder = tempfile::Builder::new().prefix("hq").tempdir().expect("a folder");
@@ -115,7 +115,7 @@ impl Bench {
         self.path(host)
     }
 
-    /// Where `vm1` offers a console on a host.
+    /// Returns the path of a console socket of `vm1` on a host.
     pub(crate) fn console(&self, host: &str, kind: &str) -> PathBuf {
         self.path(&format!("{host}-consoles/vm1")).join(kind)
     }
@@ -124,7 +124,7 @@ impl Bench {
         Instance::in_state_dir(&self.state_dir(host), "vm1")
     }
 
-    /// The QEMU of `vm1` on a host.
+    /// Returns the QEMU process of `vm1` on a host.
     pub(crate) fn qemu(&self, host: &str) -> Option<ProcessIdentity> {
         self.instance(host).process().expect("/proc can be read")
     }
@@ -138,7 +138,7 @@ impl Bench {
         command
     }
 
-    /// An action of the agent, ready to be started.
+    /// Returns the command that runs an action of the agent.
     pub(crate) fn agent(&self, host: &str, action: &str) -> Command {
         let mut command = self.call(host, &format!("qemu {action}"));
         command.env("OCF_RESKEY_CRM_meta_timeout", "120000");
@@ -151,13 +151,13 @@ impl Bench {
         command
     }
 
-    /// Runs an action to its end: the exit status and what it said.
+    /// Runs an action. Returns its exit status and standard error.
     pub(crate) fn run(&self, host: &str, action: &str) -> (i32, String) {
         let Output { status, stderr, .. } = self.agent(host, action).output().expect("the agent starts");
         (status.code().unwrap_or(-1), String::from_utf8_lossy(&stderr).into_owned())
     }
 
-    /// Runs an action that must end with this exit status; what it said.
+    /// Runs an action, and asserts its exit status. Returns its standard error.
     pub(crate) fn expect(&self, host: &str, action: &str, wanted: i32) -> String {
         let (status, said) = self.run(host, action);
         assert_eq!(status, wanted, "{action} on {host}: {said}");
@@ -167,7 +167,7 @@ impl Bench {
     /// Starts a host's receiver, and waits until it listens.
     pub(crate) fn start_receiver(&mut self, host: &str) -> u32 {
         let socket = self.path(&format!("{host}.sock"));
-        // What a killed receiver left would look like the new one's.
+        // A killed receiver's stale socket would be mistaken for the new one.
         let _ = fs::remove_file(&socket);
         let call = format!("qemu-receiver {}", socket.display());
         let child = self.call(host, &call).stdout(Stdio::null()).spawn().expect("the receiver starts");
@@ -177,7 +177,7 @@ impl Bench {
         pid
     }
 
-    /// Kills a process that [`Bench::start_receiver`] or [`Bench::adopt`] knows, and waits for its end.
+    /// Kills a process from [`Bench::start_receiver`] or [`Bench::adopt`], and waits for it to exit.
     pub(crate) fn kill(&mut self, pid: u32) {
         let position = self.children.iter().position(|child| child.id() == pid).expect("a known process");
         let mut child = self.children.remove(position);
@@ -185,7 +185,7 @@ impl Bench {
         child.wait().expect("it can be waited for");
     }
 
-    /// Waits for the end of a process that this bench knows; its exit status.
+    /// Waits for a child process of this fixture to exit. Returns its exit status.
     pub(crate) fn await_end(&mut self, pid: u32) -> Option<i32> {
         let position = self.children.iter().position(|child| child.id() == pid).expect("a known process");
         let mut child = self.children.remove(position);
@@ -195,13 +195,13 @@ impl Bench {
             status = child.try_wait().expect("it can be waited for");
             thread::sleep(Duration::from_millis(20));
         }
-        // Fails only when it has ended, as it should have.
+        // The kill fails only if the process has already exited, as it should have.
         let _ = child.kill();
         let _ = child.wait();
         status.expect("the process ends by itself").code()
     }
 
-    /// Takes over a process, to end it with the bench if not before.
+    /// Takes ownership of a process, so that it is killed when the fixture is dropped.
     pub(crate) fn adopt(&mut self, child: Child) -> u32 {
         let pid = child.id();
         self.children.push(child);
@@ -212,7 +212,7 @@ impl Bench {
     pub(crate) fn serial(&self) -> Vec<String> {
         let text = fs::read(self.path("vm1.serial")).unwrap_or_default();
         let text = String::from_utf8_lossy(&text).replace('\r', "");
-        // A line may still be on its way.
+        // The last line may be incomplete.
         let end = text.rfind('\n').map_or(0, |end| end + 1);
         text[..end].lines().map(str::to_owned).collect()
     }
@@ -221,26 +221,26 @@ impl Bench {
         self.serial().iter().filter_map(|line| Heartbeat::parse(line)).collect()
     }
 
-    /// Waits for a heartbeat beyond those that were there before.
+    /// Waits for the heartbeat that follows the first `seen` ones.
     pub(crate) fn next_heartbeat(&self, seen: usize) -> Heartbeat {
         wait_for("a heartbeat", || self.heartbeats().get(seen).cloned())
     }
 
-    /// Starts the guest on a host, and waits until it reports.
+    /// Starts the VM on a host, and waits for its next heartbeat.
     pub(crate) fn boot(&self, host: &str) -> Heartbeat {
         let seen = self.heartbeats().len();
         self.expect(host, "start", 0);
         self.next_heartbeat(seen)
     }
 
-    /// The last count on the guest's disk.
+    /// Returns the last heartbeat that the guest wrote to its disk.
     pub(crate) fn disk_record(&self) -> Heartbeat {
         let disk = fs::read(self.path("vm1.raw")).expect("the disk");
         let line = String::from_utf8_lossy(&disk[..512]).lines().next().unwrap_or_default().to_owned();
         Heartbeat::parse(&line).expect("a record")
     }
 
-    /// Holds that one boot counted without a gap, and that no guest met another one.
+    /// Asserts that all heartbeats come from one boot without a gap, and that the guest detected no second copy.
     pub(crate) fn assert_one_unbroken_boot(&self, boot: &str) {
         let heartbeats = self.heartbeats();
         for pair in heartbeats.windows(2) {

@@ -1,4 +1,4 @@
-//! start, stop, monitor, and agents that are killed in the middle.
+//! The actions start, stop and monitor, and agents that are killed during an action.
 
 use std::fs;
 use std::process::{Command, Stdio};
@@ -57,7 +57,7 @@ fn a_lost_qemu_is_not_running_and_a_silent_one_is_an_error() {
     bench.set("qmp_timeout", "500ms");
     let process = bench.qemu("a").expect("QEMU runs");
     kill_process(process.pid, Signal::STOP).expect("it can be stopped");
-    // More often than QEMU's sockets have room for visitors that nobody lets in.
+    // Connect more often than the listen backlog of QEMU's sockets allows.
     for _ in 0..4 {
         let said = bench.expect("a", "monitor", 1);
         assert!(said.contains("ocf-exit-reason:QEMU") && said.contains("does not answer"), "{said}");
@@ -172,7 +172,7 @@ fn a_start_that_is_killed_in_the_middle_is_taken_up() {
     let record = bench.path("a").join("vm1/process");
     let agent = bench.agent("a", "start").stdout(Stdio::null()).spawn().expect("the agent starts");
     let agent = bench.adopt(agent);
-    // The record is QEMU's process's own, and stands before there is a QEMU in it.
+    // The process writes this record itself, before it executes QEMU.
     let process = wait_for("a process", || {
         let text = fs::read_to_string(&record).ok()?;
         text.ends_with('\n').then(|| bench.qemu("a"))?
@@ -204,7 +204,7 @@ fn an_acceleration_that_works_is_told_by_a_boot() {
     assert_eq!(left, 0);
 }
 
-/// The proof of all proofs that nothing runs twice: two guests on one disk do tell.
+/// Validates the detector that the other tests for double runs rely on: two guests on one disk report a conflict.
 #[test]
 fn two_guests_on_one_disk_report_each_other() {
     let Some(mut bench) = Bench::new("") else { return };

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use super::bench::{Bench, PATIENCE, wait_for};
 
-/// The guest goes on at this host, as the same boot, and is nowhere else.
+/// Asserts that the VM keeps running on `host` without a reboot, and does not run on the other host.
 fn assert_goes_on(bench: &Bench, host: &str, boot: &str) {
     let other = if host == "a" { "b" } else { "a" };
     let seen = bench.heartbeats().len();
@@ -62,7 +62,7 @@ fn a_target_that_cannot_receive_leaves_the_guest_alone() {
     assert_goes_on(&bench, "b", &first.boot);
 }
 
-/// A migration that has begun and, at 1 MiB a second, lasts: the agent's process id.
+/// Starts a migration that is slowed to 1 MiB/s, and waits until data flows. Returns the agent's process ID.
 fn begin_slow_migration(bench: &mut Bench) -> u32 {
     bench.set("migrate_bandwidth", "1");
     let agent = bench.agent("a", "migrate_to").stdout(Stdio::null()).spawn().expect("the agent starts");
@@ -134,7 +134,7 @@ fn a_sender_may_be_killed_at_any_point() {
         let agent = bench.adopt(agent);
         std::thread::sleep(Duration::from_millis(80 * round));
         bench.kill(agent);
-        // What a new executor does: ask both hosts, until each knows.
+        // Do what a new executor does: probe both hosts until both give a definite answer.
         let target = if source == "a" { "b" } else { "a" };
         let now_at = wait_for("the end of the doubt", || {
             match (bench.run(source, "monitor").0, bench.run(target, "monitor").0) {
@@ -151,14 +151,14 @@ fn a_sender_may_be_killed_at_any_point() {
     eprintln!("killed 12 senders, {arrivals} guests had arrived");
 }
 
-/// A sender by hand, which can stop where no agent could be caught.
+/// A scripted sender, which can stop at points where a test could not reliably kill an agent.
 struct Sender {
     lines: BufReader<UnixStream>,
     qmp: Qmp,
 }
 
 impl Sender {
-    /// Brings the guest from `a` to `b` until `a` has given it up, and `b` has not been told to run it.
+    /// Migrates the VM from `a` to `b`, up to the point where `a` has given it up and `b` has not received the commit.
     fn give_up_at_source(bench: &Bench) -> Self {
         let deadline = Deadline::after(PATIENCE);
         let stream = UnixStream::connect(bench.path("b.sock")).expect("the receiver listens");
@@ -229,7 +229,7 @@ fn a_guest_of_which_nobody_knows_is_an_error_and_not_run() {
     let mut sender = Sender::give_up_at_source(&bench);
     assert_eq!(sender.say(&json!({ "request": "commit" }))["result"], "running");
     drop(sender);
-    // The target loses its memory: it may have run the guest and lost it since.
+    // The target loses its state. It may have run the VM and lost it since.
     bench.kill(receiver);
     bench.expect("b", "stop", 0);
     fs::remove_dir_all(bench.path("b")).expect("the state of b");
@@ -244,7 +244,7 @@ fn a_guest_of_which_nobody_knows_is_an_error_and_not_run() {
     bench.expect("a", "monitor", 7);
 }
 
-/// What a console of the guest says first.
+/// Returns the first `length` bytes from one of the VM's consoles.
 fn first_words(bench: &Bench, host: &str, kind: &str, length: usize) -> String {
     let mut stream = UnixStream::connect(bench.console(host, kind)).expect("the console is there");
     stream.set_read_timeout(Some(PATIENCE)).expect("set");

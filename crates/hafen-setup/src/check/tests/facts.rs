@@ -1,9 +1,9 @@
-//! What a healthy host says.
+//! Fixture: the facts of a healthy host.
 
 use super::super::*;
 use crate::network::InterfaceAddress;
 
-/// A host of three with two links.
+/// Facts of one of three hosts with two links.
 pub(super) fn facts(name: &str, id: u8) -> Facts {
     let address = |link: u8| InterfaceAddress {
         interface: format!("eth{link}"),

@@ -1,7 +1,8 @@
-//! The cluster's record of the copies that have missed writes.
+//! Marks DRBD copies that have missed writes as outdated, in the cluster's configuration.
 //!
-//! A host that loses its peer writes nothing more until the record says so. The record is an attribute of the outdated host, with a constraint
-//! that keeps the VM off it. Both hosts may try this at once: the cluster's order lets one of them win.
+//! A host that loses its peer suspends I/O until the peer's copy is marked. The mark is a node attribute of the outdated host,
+//! plus a constraint that bans the VM from it. Both hosts may try to mark each other at once, and the cluster's total order picks
+//! one winner. Without the mark, the VM could start on stale data, or both copies could diverge.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -15,7 +16,7 @@ use super::{forced_mark, peer, state};
 use crate::site::cluster;
 use crate::{Host, SetupError, clock};
 
-/// So long a host tries to get its record. Afterwards its I/O waits until the hosts connect again.
+/// Timeout for marking the peer. After it, I/O stays suspended until the hosts reconnect.
 const PATIENCE: Duration = Duration::from_secs(24 * 3600);
 const PAUSE: Duration = Duration::from_secs(1);
 
@@ -23,7 +24,7 @@ fn attribute(name: &str) -> String {
     format!("drbd-outdated-{name}")
 }
 
-/// The record about a host's copy. Its value is new each time that it is written.
+/// Returns the outdated mark of a host's copy, if any. Its value is a timestamp, so it changes with each write.
 pub(super) fn of(cib: &Cib, name: &str, host: &str) -> Option<String> {
     let mut pairs = cib.configured_node(host)?.element().descendants();
     pairs.find(|pair| pair.attribute("name") == Some(&attribute(name)))?.attribute("value").map(str::to_owned)
@@ -65,7 +66,7 @@ fn change<T>(host: &Host, origin: String, act: impl Fn(&mut Cib) -> T) -> Result
     changed.map_err(|failure| SetupError::state(failure.to_string(), ""))
 }
 
-/// Records that the peer's copy is outdated, unless this host's is. Returns whether this host may go on.
+/// Marks the peer's copy as outdated, unless this host's copy is marked. Returns whether this host may continue.
 fn claim(cib: &mut Cib, name: &str, own: &str, peer: &str) -> bool {
     let may = of(cib, name, own).is_none();
     if may {
@@ -74,10 +75,10 @@ fn claim(cib: &mut Cib, name: &str, own: &str, peer: &str) -> bool {
     may
 }
 
-/// DRBD's handler `fence-peer`: whether this host may go on writing without its peer.
+/// DRBD's `fence-peer` handler. Returns whether this host may continue writing without its peer.
 pub fn fence_peer(host: &Host, name: &str) -> Result<bool, SetupError> {
     let (peer, end) = (peer(host, name)?, Instant::now() + PATIENCE);
-    // In a split of the cluster, the fencing decides first.
+    // In a cluster partition, wait until this host has quorum and the peer has been fenced.
     let is_decided = || {
         let status = cluster(host).ok().and_then(|mut cluster| cluster.running().ok()?.status().ok());
         status.is_some_and(|status| {
@@ -86,11 +87,12 @@ pub fn fence_peer(host: &Host, name: &str) -> Result<bool, SetupError> {
     };
     while Instant::now() < end {
         let now = state(name)?;
-        // After a boot the peer may have newer data, of which no record has reached this host.
+        // A disk that is not `UpToDate` may be stale: after a boot, the peer may have newer data whose mark has not reached this
+        // host.
         if now.is_connected() || now.is_split || now.disk != "UpToDate" && !forced_mark(name).exists() {
             return Ok(false);
         }
-        // The source of a migration has the VM until the hand-over.
+        // A migration's target must not claim the volume: the source owns the VM until the hand-over.
         if !pool::is_target(name) && is_decided() {
             let origin = format!("DRBD, since {name} has lost its copy on {peer}");
             if let Ok(may) = change(host, origin, |cib| claim(cib, name, &host.name, &peer)) {
@@ -102,9 +104,10 @@ pub fn fence_peer(host: &Host, name: &str) -> Result<bool, SetupError> {
     Ok(false)
 }
 
-/// Removes the record about the peer, if both copies are the same again.
+/// Removes the peer's mark once both copies are in sync again.
 ///
-/// Only the host that has written it does this. `then` was read before DRBD was asked: a record that was written anew since then stays.
+/// Only the host that wrote the mark does this. `then` is the CIB from before DRBD was queried. A mark that was rewritten since
+/// then stays.
 pub(super) fn forget(host: &Host, then: &Cib, name: &str) -> Result<(), SetupError> {
     let peer = peer(host, name)?;
     let record = of(then, name, &peer);
@@ -118,14 +121,14 @@ pub(super) fn forget(host: &Host, then: &Cib, name: &str) -> Result<(), SetupErr
     })
 }
 
-/// An administrator's word that one copy counts.
+/// Records an administrator's decision that the copy on `keep` is authoritative.
 pub(super) fn decide(host: &Host, name: &str, keep: &str, loser: &str) -> Result<(), SetupError> {
     change(host, format!("root: hafen storage resolve {name} --keep {keep}"), |cib| {
         clear(cib, name, keep);
         if Volume::of_resource(name).is_some() {
             return put(cib, name, loser);
         }
-        // DRBD's script keeps a LUN on the one host that its constraint names.
+        // DRBD's fence script pins a LUN to the host that its constraint names. Remove the constraint if that is the loser.
         let all = cib.constraints().into_iter().flat_map(|all| all.children());
         let is_wrong = |one: &hafen_cib::Element<'_>| {
             one.id().is_some_and(|id| id.starts_with(&format!("drbd-fence-by-handler-{name}-san-")))
@@ -136,7 +139,7 @@ pub(super) fn decide(host: &Host, name: &str, keep: &str, loser: &str) -> Result
     })
 }
 
-/// Removes the records about a volume that is gone.
+/// Removes the marks of a deleted volume.
 pub(super) fn erase(host: &Host, name: &str, peer: &str) -> Result<(), SetupError> {
     change(host, format!("DRBD, since {name} is deleted"), |cib| {
         [&host.name, peer].into_iter().for_each(|one| clear(cib, name, one))

@@ -1,4 +1,7 @@
-//! The volumes of `drbd` pools. Each is a volume of LVM on both hosts, and a DRBD resource that is primary where its VM runs.
+//! The volumes of `drbd` pools. Each is a DRBD resource, backed by an LVM volume on each of two hosts.
+//!
+//! A volume is primary only on the host that runs its VM, and only if that host has or reaches current data. Two primaries are
+//! allowed only during a live migration. Otherwise two hosts could write to one disk, or a VM could start on stale data.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,14 +17,14 @@ use crate::site::gather::{entries, name_of, text};
 use crate::site::volumes::{Lock, POOLS_DIR, is_name, lvm, zero};
 use crate::{Host, Paths, SetupError, disk, services};
 
-/// Has a file for each volume in a live migration, which says `source` or `target`.
+/// Contains a file for each volume in a live migration, with this host's role: `source` or `target`.
 const SHARED_DIR: &str = "/run/hafen/shared";
-/// Zeroing a volume may take so long.
+/// Timeout for zeroing a volume.
 pub(in crate::site) const WRITE_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
-/// udev opens a device for a moment after a writer has closed it. So often a demotion is tried.
+/// Number of attempts to demote. One may fail, because udev briefly opens a device after a writer closes it.
 const DEMOTE_ATTEMPTS: u32 = 10;
 
-/// A pool as its agent has started it on this host.
+/// A pool's parameters, as recorded when its agent started it on this host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pool {
     /// Its name in the site file.
@@ -42,7 +45,7 @@ fn this_host() -> Result<Host, SetupError> {
 }
 
 impl Pool {
-    /// The one of this name, if it is started here.
+    /// Returns the pool with this name, if it is started on this host.
     pub fn started(name: &str) -> Option<Self> {
         serde_json::from_str(&text(mark(Some(name).filter(|name| is_name(name))?))).ok()
     }
@@ -79,7 +82,7 @@ impl Pool {
         format!("{}/{}", self.group, volume.resource())
     }
 
-    /// Brings its volumes up as secondaries. One that fails does not keep the others from it.
+    /// Brings the pool's volumes up as secondaries. A volume that fails only causes a warning.
     pub fn start(&self) -> Result<(), SetupError> {
         services::output(Path::new("modprobe"), &["drbd"], super::TIMEOUT)?;
         lvm(&["vgs", &self.group])?;
@@ -97,7 +100,7 @@ impl Pool {
         disk::write_whole(&mark(&self.name), &serde_json::to_vec(self).unwrap_or_default(), 0o600)
     }
 
-    /// Takes them down. DRBD refuses one that is open.
+    /// Takes the pool's volumes down. Fails if one is open.
     pub fn stop(&self) -> Result<(), SetupError> {
         let up = states();
         for name in self.resources().iter().filter(|name| up.contains_key(*name)) {
@@ -107,12 +110,12 @@ impl Pool {
         disk::remove(&mark(&self.name))
     }
 
-    /// Clears up after syncs and broken migrations.
+    /// Cleans up after completed resyncs and interrupted migrations.
     pub fn tidy(&self) -> Result<(), SetupError> {
         let host = this_host()?;
         let cib = cluster(&host)?.cib(false).map_err(|failure| SetupError::state(failure.to_string(), ""))?;
         for name in self.resources() {
-            // The peer comes back without the permission for two primaries, and both must agree.
+            // The peer will return without `allow-two-primaries`, and both sides must have the same setting.
             if text(shared_mark(&name)) == "source" && !state(&name)?.is_connected() {
                 end_sharing(&name)?;
             }
@@ -128,7 +131,7 @@ fn minor(name: &str) -> Option<u16> {
         .find_map(|line| line.trim().strip_prefix("device minor ")?.strip_suffix(';')?.parse().ok())
 }
 
-/// Holds the secret of a volume until it is created.
+/// Returns the file that holds a volume's shared secret until the volume is created.
 pub(super) fn secret_file(name: &str) -> PathBuf {
     Path::new("/run/hafen/drbd-secrets").join(name)
 }
@@ -137,12 +140,12 @@ fn shared_mark(name: &str) -> PathBuf {
     Path::new(SHARED_DIR).join(name)
 }
 
-/// Whether this host has a volume only as the target of a migration.
+/// Whether this host is the target of a migration of this volume.
 pub(super) fn is_target(name: &str) -> bool {
     text(shared_mark(name)) == "target"
 }
 
-/// DRBD refuses while both hosts are primary.
+/// Turns `allow-two-primaries` off after a migration. DRBD refuses that while both hosts are primary.
 fn end_sharing(name: &str) -> Result<(), SetupError> {
     if shared_mark(name).exists() && state(name)?.connection != "StandAlone" {
         run(&["net-options", "--allow-two-primaries=no", name])?;
@@ -150,7 +153,7 @@ fn end_sharing(name: &str) -> Result<(), SetupError> {
     disk::remove(&shared_mark(name))
 }
 
-/// A volume of such a pool.
+/// A volume of a `drbd` pool.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Volume {
     pool: String,
@@ -158,7 +161,7 @@ pub struct Volume {
 }
 
 impl Volume {
-    /// From `hafen/POOL/NAME`, its path below `/dev`.
+    /// Parses `hafen/POOL/NAME`, the volume's path below `/dev`.
     pub fn of(volume: &str) -> Option<Self> {
         let (pool, name) = volume.strip_prefix("hafen/")?.split_once('/')?;
         (is_name(pool) && is_name(name)).then(|| Self { pool: pool.to_owned(), name: name.to_owned() })
@@ -172,29 +175,28 @@ impl Volume {
         format!("{}.{}", self.pool, self.name)
     }
 
-    /// Where its VM finds it. That is a link, which is there while this host is primary.
+    /// Returns the path that the VM uses. It is a symlink that exists while this host is primary.
     pub(super) fn path(&self) -> String {
         format!("/dev/hafen/{}/{}", self.pool, self.name)
     }
 
-    /// Its pool, which must be started here.
+    /// Returns the volume's pool. Fails if that is not started on this host.
     pub fn pool(&self) -> Result<Pool, SetupError> {
         Pool::started(&self.pool).ok_or_else(|| {
             SetupError::state(format!("the pool {} is not started", self.pool), "See `hafen status`")
         })
     }
 
-    /// Whether this host has its half.
+    /// Whether this host has a resource file for the volume.
     pub fn exists(&self) -> bool {
         minor(&self.resource()).is_some()
     }
 
-    /// Its size.
     pub fn size_mib(&self) -> Result<u64, SetupError> {
         Ok(state(&self.resource())?.size_kib >> 10)
     }
 
-    /// Makes this host primary: alone, or beside the other one for a migration.
+    /// Promotes this host: to the only primary, or with a shared lock to one of two, for a migration.
     pub fn activate(&self, lock: Lock) -> Result<(), SetupError> {
         let (host, name) = (this_host()?, self.resource());
         let peer = peer(&host, &name)?;
@@ -234,7 +236,7 @@ impl Volume {
         Ok(())
     }
 
-    /// Makes this host secondary. DRBD refuses while the volume is open.
+    /// Demotes this host to secondary. Fails while the volume is open.
     pub fn release(&self) -> Result<(), SetupError> {
         let name = self.resource();
         let mut demoted = run(&["secondary", &name]);
@@ -249,7 +251,7 @@ impl Volume {
         end_sharing(&name)
     }
 
-    /// Makes it on both hosts, full of zeros, so that it needs no first sync.
+    /// Creates the volume on both hosts. Both copies are zeroed, so no initial sync is needed.
     pub fn create(&self, mib: u64) -> Result<(), SetupError> {
         let (host, name, pool) = (this_host()?, self.resource(), self.pool()?);
         if self.exists() {
@@ -264,7 +266,7 @@ impl Volume {
             .find(|minor| taken.split_whitespace().all(|one| one.parse() != Ok(*minor)));
         let act =
             Act::Create(mib, free.ok_or_else(|| SetupError::state("DRBD has no free minor number", ""))?);
-        // A host of an older release refuses the secret. The volume then has none.
+        // A host with an older release rejects the secret. The volume then has none.
         let secret = Act::Authenticate(super::new_secret()?);
         match order(&host, peer, &name, secret.clone()) {
             Ok(_) => super::answer(&host, &name, &secret)?,
@@ -285,7 +287,7 @@ impl Volume {
         })
     }
 
-    /// Enlarges it on both hosts. This one must be primary.
+    /// Grows the volume on both hosts to `mib`. This host must be primary.
     pub fn grow(&self, mib: u64) -> Result<(), SetupError> {
         let (host, name) = (this_host()?, self.resource());
         let peer = peer(&host, &name)?;
@@ -299,7 +301,7 @@ impl Volume {
         [&peer, &host.name]
             .into_iter()
             .try_for_each(|to| order(&host, to, &name, Act::Extend(mib)).map(drop))?;
-        // The drbdadm for DRBD 8.4 does not take this option.
+        // The drbdadm for DRBD 8.4 does not accept `--assume-clean`.
         services::output(
             Path::new("drbdsetup"),
             &["resize", &now.minor.to_string(), "--assume-clean"],
@@ -308,7 +310,7 @@ impl Volume {
         .map(drop)
     }
 
-    /// Deletes it on both hosts.
+    /// Deletes the volume on both hosts.
     pub fn remove(&self) -> Result<(), SetupError> {
         let (host, name) = (this_host()?, self.resource());
         let peer = peer(&host, &name)?;
@@ -323,13 +325,13 @@ fn bytes_of(volume: &str) -> Result<u64, SetupError> {
     size.trim().parse().map_err(|_| SetupError::state(format!("lvs printed '{}' as a size", size.trim()), ""))
 }
 
-/// This host's half of a change.
+/// Creates, extends or deletes this host's copy of a volume.
 pub(super) fn answer(host: &Host, name: &str, act: &Act) -> Result<(), SetupError> {
     let volume =
         Volume::of_resource(name).ok_or_else(|| SetupError::input(format!("{name} is no volume"), ""))?;
     let pool = volume.pool().map_err(|error| SetupError::state(format!("{}: {error}", host.name), ""))?;
     let backing = pool.backing(&volume);
-    // DRBD keeps its metadata at the end: 32 KiB for each GiB, and a little more.
+    // DRBD keeps its metadata at the end: 32 KiB per GiB, plus a small fixed part.
     let size = |mib: u64| format!("{}m", mib + (mib >> 15) + 1);
     match *act {
         Act::Create(mib, minor) => {

@@ -1,4 +1,4 @@
-//! A daemon that answers two questions: how the cluster stands, and what its CIB is, if a test has put one into `/cib.xml`.
+//! A mock daemon that answers two requests: the cluster's status, and the CIB if a test has written one to `/cib.xml`.
 
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::{UnixListener, UnixStream};
@@ -7,7 +7,7 @@ use hafen_protocol::client::{HostReport, Numbered, Reply, Request, StatusReport}
 use hafen_setup::Host;
 use hafen_setup::corosync_conf::CorosyncConf;
 
-/// Listens at the host's socket until the test program ends. It counts the hosts with which Corosync runs.
+/// Listens on the host's socket until the test binary exits. The status lists the hosts of Corosync's running configuration.
 pub fn start(host: &Host, quorate: bool, off: &[&str]) {
     let socket = host.paths.daemon_socket();
     std::fs::create_dir_all(socket.parent().unwrap()).unwrap();

@@ -1,5 +1,5 @@
-//! Several hosts in one process: each with files of its own below a folder, and an address of its own on the loopback interface.
-//! Corosync's tools are scripts that note how they are called.
+//! Fixture with several hosts in one process, each with its own root folder and loopback address. Corosync's tools are scripts
+//! that record their calls.
 #![allow(unreachable_pub, reason = "a test binary")]
 
 mod daemon;
@@ -25,10 +25,10 @@ use hafen_setup::{Host, Paths, SetupError, disk};
 pub const PATIENCE: Duration = Duration::from_secs(30);
 pub const CONF: &str = "/etc/corosync/corosync.conf";
 
-/// `-R`: every Corosync reads its file, and runs with it from then on.
+/// Script for `-R`: every mock Corosync reloads its file, which becomes its running configuration.
 const RELOAD: &str =
     r#"test "$1" != -R || for host in ALL/host*; do cp $host/etc/corosync/corosync.conf $host/running; done"#;
-/// What Corosync tells of the configuration that it runs with.
+/// Script for corosync-cmapctl, which reports the running configuration.
 const MAP: &str = r#"test -e ROOT/running || exit 0
 case "$*" in
 "-g totem.config_version") awk '$1 == "config_version:" { print "totem.config_version (u64) = " $2 }' ROOT/running ;;
@@ -36,7 +36,7 @@ case "$*" in
     sub(":", "", $1); print "nodelist.node." n "." $1 " (str) = " $2 }' ROOT/running ;;
 esac"#;
 
-/// A cluster of hosts whose ports are open.
+/// A cluster of hosts whose peer ports are open.
 pub struct Stage {
     folder: tempfile::TempDir,
     pub hosts: Vec<Host>,
@@ -109,7 +109,7 @@ impl Stage {
         }
     }
 
-    /// The files of a host.
+    /// Writes a host's files and mock tools.
     fn prepare(&self, id: u32, peer_port: u16, conf: &CorosyncConf) -> Host {
         let root = self.folder.path().join(format!("host{id}"));
         let paths = Paths::new(&root);
@@ -150,7 +150,7 @@ impl Stage {
         let at: SocketAddr = format!("{}:{}", address(id), host.peer_port).parse().unwrap();
         let end = Instant::now() + PATIENCE;
         let port = loop {
-            // The port may have been open until now.
+            // Retry, because the previous listener may not have closed yet.
             match self.runtime.block_on(PeerPort::open(&credentials, &[at], Arc::clone(&handler))) {
                 Ok(port) => break port,
                 Err(error) => assert!(Instant::now() < end, "{error}"),
@@ -160,7 +160,7 @@ impl Stage {
         self.ports[id as usize - 1] = Some(port);
     }
 
-    /// Gives one host certificates of a new authority.
+    /// Gives one host certificates from a new CA.
     pub fn renew_alone(&mut self, id: u32) {
         let authority = Authority::generate("c1").unwrap();
         self.certify(&authority, id);
@@ -180,7 +180,7 @@ impl Stage {
         disk::write_whole(&self.host(id).paths.at(path), text.as_bytes(), 0o644).unwrap();
     }
 
-    /// A host whose services are started and stopped by a program, which notes what it is told.
+    /// Returns the host with a mock service command, which records its arguments in `/services`.
     pub fn serviced(&self, id: u32) -> Host {
         let mut host = self.host(id).clone();
         let program = host.paths.at("/service");
@@ -190,13 +190,13 @@ impl Stage {
         host
     }
 
-    /// Has Corosync's program on a host tell a version.
+    /// Makes a host's mock Corosync report this version.
     pub fn corosync_is(&self, id: u32, version: &str) {
         let text = format!("test \"$1\" != -v || echo \"Corosync Cluster Engine, version '{version}'\"");
         script(self.host(id).paths.at("/tools/corosync"), &text);
     }
 
-    /// Has one of Corosync's tools on a host do something else.
+    /// Replaces one of a host's mock tools with this script.
     pub fn tool(&self, id: u32, name: &str, text: &str) {
         script(self.host(id).paths.at("/tools").join(name), text);
     }
@@ -205,12 +205,12 @@ impl Stage {
         self.text(id, "/said").unwrap_or_default().matches("corosync-cfgtool -R").count()
     }
 
-    /// The configuration with which Corosync runs on a host.
+    /// Returns the running configuration of a host's Corosync.
     pub fn running(&self, id: u32) -> CorosyncConf {
         self.text(id, "/running").expect("it runs").parse().unwrap()
     }
 
-    /// Gives a host a daemon that has quorum or not, and knows these hosts as off.
+    /// Starts a mock daemon on a host. It reports `quorate`, and the hosts in `off` as offline.
     pub fn daemon(&self, id: u32, quorate: bool, off: &[&str]) {
         daemon::start(self.host(id), quorate, off);
     }
