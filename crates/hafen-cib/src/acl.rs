@@ -1,12 +1,11 @@
-//! Access control lists: what a user may read and change of a CIB (Pacemaker Explained, chapter "Access Control Lists").
+//! Access control lists: which parts of a CIB a user may read and change (Pacemaker Explained, chapter "Access Control Lists").
 //!
-//! A permission marks elements. What counts for an element is the nearest mark on it or above it; where marks meet on one
-//! element, `deny` comes before `write`, and that before `read`. Below `write` a mark of `read` takes nothing away.
-//! Without any mark nothing is permitted.
+//! A permission marks elements. The nearest mark on an element or its ancestors applies. On one element, `deny` takes precedence
+//! over `write`, and `write` over `read`. A `read` mark does not revoke an inherited `write`. Without a mark, access is denied.
 //!
-//! Three things are stricter than Pacemaker. A VM's definition needs the right to all resources. A `deny` whose XPath is not understood denies all. And an element may be changed
-//! only where it is writable before and after the change: else a right to change `nvpair[@name='maintenance-mode']` would
-//! be one to make `enable-acl` out of it.
+//! Three rules are stricter than Pacemaker's. Setting a VM's definition needs write access to all resources. A `deny` with an
+//! unsupported XPath denies everything. A changed element must be writable both before and after the change. Otherwise a user who
+//! may change `nvpair[@name='maintenance-mode']` could rename it to `enable-acl`.
 
 mod changes;
 mod operators;
@@ -24,40 +23,36 @@ use crate::xpath::XPath;
 pub use changes::{DEFINITION, Denied, allowed};
 pub use view::{view, workable_view};
 
-/// Who asks: the name of a user of the system, and the names of its groups.
+/// The system user that makes a request, with its groups.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct User {
-    /// The user's name.
     pub name: String,
-    /// The names of all groups that the user is in.
     pub groups: Vec<String>,
 }
 
-/// Those whom no list keeps out.
+/// Users that are exempt from ACLs.
 const ALMIGHTY: [&str; 2] = ["root", "hacluster"];
 
 impl User {
-    /// Whether lists do not count for the user.
+    /// Whether the user is exempt from ACLs.
     #[must_use]
     pub fn is_almighty(&self) -> bool {
         ALMIGHTY.contains(&self.name.as_str())
     }
 }
 
-/// Whether lists count for a user in this CIB.
+/// Whether this CIB's ACLs apply to the user.
 #[must_use]
 pub fn applies(cib: &Cib, user: &User) -> bool {
     cib.property_boolean("enable-acl") && !user.is_almighty()
 }
 
-/// What is permitted for an element, from nothing up.
+/// Access level for an element, in ascending order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Access {
-    /// Nothing.
     Denied,
-    /// To see it.
     Readable,
-    /// To see and to change it.
+    /// Readable and writable.
     Writable,
 }
 
@@ -68,7 +63,7 @@ enum Kind {
     Deny,
 }
 
-/// Which elements a permission marks.
+/// Selects the elements that a permission marks.
 #[derive(Debug, Clone)]
 enum Target {
     Path(XPath),
@@ -80,13 +75,13 @@ enum Target {
 #[derive(Debug, Clone, Default)]
 pub struct Permissions {
     marks: Vec<(Kind, Target)>,
-    /// One that denies cannot be understood.
+    /// Whether a `deny` permission cannot be parsed. All access is then denied.
     blind: bool,
     operator: Operator,
 }
 
 impl Permissions {
-    /// What the lists of a document say about a user, whether or not lists are enabled there.
+    /// Collects a user's permissions from a document's ACLs, even if `enable-acl` is off.
     #[must_use]
     pub fn of(document: &Document, user: &User) -> Permissions {
         let mut permissions = Permissions::default();
@@ -135,7 +130,7 @@ impl Permissions {
         }
     }
 
-    /// What they come to in a document, which need not be the one that they stand in.
+    /// Evaluates the permissions on a document, which need not be the one that defines them.
     #[must_use]
     pub fn on(&self, document: &Document) -> Rights {
         let slots = document.slots();
@@ -172,7 +167,7 @@ impl Permissions {
 }
 
 impl Target {
-    /// The elements that are meant; nothing where that cannot be said.
+    /// Returns the selected elements, or `None` if the XPath cannot be evaluated.
     fn elements<'a>(&self, document: &'a Document) -> Option<Vec<Element<'a>>> {
         let root = document.root();
         let all = std::iter::once(root).chain(root.descendants());
@@ -211,7 +206,7 @@ fn marks_of(marks: &mut [Marks], element: Element<'_>, kind: Kind) {
 }
 
 impl Marks {
-    /// The right on an element with these marks below one with that right.
+    /// Returns the right on an element with these marks, given the right on its parent.
     fn below(self, above: Right) -> Right {
         if self.deny {
             return Right::default();
@@ -227,10 +222,10 @@ struct Right {
     write: bool,
 }
 
-/// What a user may do with each element of one document.
+/// A user's access to each element of one document.
 #[derive(Debug, Clone)]
 pub struct Rights {
-    /// By the elements' slots.
+    /// Indexed by the element's slot in the document.
     of: Vec<Right>,
     /// The resources that an operator's role covers.
     operated: BTreeSet<NodeId>,
@@ -268,7 +263,6 @@ impl Rights {
         self.of.get(element.node().0 as usize).copied().unwrap_or_default()
     }
 
-    /// What is permitted for an element.
     #[must_use]
     pub fn access(&self, element: Element<'_>) -> Access {
         match self.right(element) {
@@ -278,7 +272,7 @@ impl Rights {
         }
     }
 
-    /// Whether nothing of the document is hidden.
+    /// Whether every element of the document is readable.
     #[must_use]
     pub fn reads_all(&self, document: &Document) -> bool {
         let root = document.root();

@@ -1,33 +1,27 @@
-//! Options with what they mean, as the cluster's own metadata and `--list-options` tell them to other programs.
+//! Descriptions of options, as reported to other programs by the cluster's metadata and `--list-options`.
 
-/// What values an option takes, in the words of `--list-options`.
+/// The type of an option's values, as `--list-options` names it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Values {
     /// `true` or `false`.
     Boolean,
-    /// A time that is not negative.
+    /// A non-negative duration.
     Duration,
-    /// A time that may be negative.
+    /// A duration that may be negative.
     Timeout,
-    /// A whole number.
     Integer,
-    /// A whole number from 0 up.
     NonnegativeInteger,
     /// A number with `%`.
     Percentage,
-    /// A port.
     Port,
-    /// A score.
     Score,
-    /// Any text.
     String,
-    /// A version.
     Version,
-    /// One of several words.
+    /// One of the listed keywords.
     Select(&'static [&'static str]),
 }
 
-/// The program of Pacemaker whose metadata tells of an option of the cluster.
+/// The Pacemaker daemon whose metadata lists a cluster option.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Daemon {
     /// `pacemaker-based`.
@@ -38,24 +32,20 @@ pub enum Daemon {
     Schedulerd,
 }
 
-/// An option and its meaning.
+/// An option with its description.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Described {
-    /// Its name.
     pub name: &'static str,
-    /// What values it takes.
     pub values: Values,
-    /// What holds when it is not set.
     pub default: Option<&'static str>,
-    /// What it means.
+    /// The description.
     pub about: &'static str,
-    /// Whether few will ever need it.
+    /// Whether the option is rarely needed.
     pub advanced: bool,
-    /// Whether the cluster sets it itself.
+    /// Whether the cluster sets the option itself.
     pub generated: bool,
-    /// Whether it will be removed one day.
     pub deprecated: bool,
-    /// Whose it is, among options of the cluster.
+    /// The daemon whose metadata lists the option. Only meaningful for cluster options.
     pub daemon: Daemon,
 }
 
@@ -88,7 +78,7 @@ impl Described {
 }
 
 impl Values {
-    /// The word that `--list-options` has for it.
+    /// Returns the type name used by `--list-options`.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -106,7 +96,7 @@ impl Values {
         }
     }
 
-    /// The word that metadata has for it, which knows fewer.
+    /// Returns the type name used in metadata, which has fewer types.
     #[must_use]
     pub fn metadata_word(self) -> &'static str {
         match self {
@@ -117,7 +107,7 @@ impl Values {
         }
     }
 
-    /// The words that it can be.
+    /// Returns the allowed keywords. Empty for other types than `Select`.
     #[must_use]
     pub fn choices(self) -> &'static [&'static str] {
         match self {
@@ -132,7 +122,7 @@ use Values::{
     Boolean, Duration, Integer, NonnegativeInteger, Percentage, Port, Score, Select, String, Timeout, Version,
 };
 
-/// The options of the cluster.
+/// The cluster options.
 pub const CLUSTER: &[Described] = &[
     described("dc-version", Version, None, "The version of the member that coordinates").generated().of(Controld),
     described("cluster-infrastructure", String, None, "What carries the cluster's messages").generated().of(Controld),

@@ -21,18 +21,17 @@ impl fmt::Display for Version {
     }
 }
 
-/// Why a text is no CIB.
+/// An error in parsing a CIB.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CibError {
-    /// It is not XML.
+    /// The text is not well-formed XML.
     #[error(transparent)]
     Parse(#[from] ParseError),
-    /// It is XML, but not a CIB.
+    /// The text is XML, but not a CIB.
     #[error("line {line}: {what}")]
     NotACib {
         /// The line of the element.
         line: u32,
-        /// What is wrong.
         what: String,
     },
 }
@@ -46,14 +45,14 @@ pub struct Cib {
     document: Document,
 }
 
-/// Whether both have the same content; see [`Cib::digest`].
+/// Compares by content; see [`Cib::digest`].
 impl PartialEq for Cib {
     fn eq(&self, other: &Cib) -> bool {
         self.digest() == other.digest()
     }
 }
 
-/// Who changed a CIB last: when, where, with what, and who.
+/// The attributes that record the last change: time, host, client and user.
 const SIGNATURE: [&str; 4] = ["cib-last-written", "update-origin", "update-client", "update-user"];
 
 impl Default for Cib {
@@ -63,7 +62,7 @@ impl Default for Cib {
 }
 
 impl Cib {
-    /// An empty CIB at version 0.0.0 with all of its sections.
+    /// Creates an empty CIB at version 0.0.0 with the required sections.
     pub fn new() -> Cib {
         let mut document = Document::new("cib");
         let root = document.root().node();
@@ -84,7 +83,8 @@ impl Cib {
         Cib { document }
     }
 
-    /// Write who changed it last, when (as `ctime(3)` writes it where that was) and where: no digest counts that.
+    /// Records the time, host, client and user of the last change. `written` is the host's local time in `ctime(3)` format.
+    /// [`Cib::digest_v3`] ignores these attributes, but [`Cib::digest`] includes them.
     pub fn sign(&mut self, written: &str, host: &str, client: &str, user: &str) {
         let root = self.document.root().node();
         for (name, value) in SIGNATURE.into_iter().zip([written, host, client, user]) {
@@ -92,7 +92,7 @@ impl Cib {
         }
     }
 
-    /// The same as another CIB says.
+    /// Copies the attributes that [`Cib::sign`] sets from another CIB.
     pub fn sign_as(&mut self, other: &Cib) {
         let root = self.document.root().node();
         for name in SIGNATURE {
@@ -103,12 +103,12 @@ impl Cib {
         }
     }
 
-    /// Parse a CIB: the root is `<cib>`, it has a `<configuration>`, and its version is numeric.
+    /// Parses a CIB. The root must be `<cib>`, with a `<configuration>` and a numeric version.
     pub fn parse(source: &str) -> Result<Cib, CibError> {
         Cib::from_document(Document::parse(source)?)
     }
 
-    /// Take a parsed tree as a CIB.
+    /// Wraps a parsed document, with the same checks as [`Cib::parse`].
     pub fn from_document(document: Document) -> Result<Cib, CibError> {
         let root = document.root();
         let wrong =
@@ -129,32 +129,28 @@ impl Cib {
         Ok(Cib { document })
     }
 
-    /// The tree.
     pub fn document(&self) -> &Document {
         &self.document
     }
 
-    /// The tree, to edit. The version is the caller's concern ([`Cib::set_version`]).
+    /// Returns the tree for editing. The caller must update the version ([`Cib::set_version`]).
     pub fn document_mut(&mut self) -> &mut Document {
         &mut self.document
     }
 
-    /// The CIB as XML.
     pub fn to_xml(&self) -> String {
         self.document.to_xml()
     }
 
-    /// The root element.
     pub fn root(&self) -> Element<'_> {
         self.document.root()
     }
 
-    /// The version; a missing field is 0.
+    /// Returns the version. A missing field is 0.
     pub fn version(&self) -> Version {
         Version::of(self.root())
     }
 
-    /// Set the version.
     pub fn set_version(&mut self, version: Version) {
         let root = self.root().node();
         for (name, value) in version.fields() {
@@ -162,18 +158,17 @@ impl Cib {
         }
     }
 
-    /// `<configuration>`.
     pub fn configuration(&self) -> Option<Element<'_>> {
         self.root().child("configuration")
     }
 
-    /// A section of the configuration, such as `crm_config`, `nodes`, `resources`, `constraints`,
-    /// `rsc_defaults`, `op_defaults`, `tags`, `acls`, `alerts`, `fencing-topology`.
+    /// Returns a section of the configuration: `crm_config`, `nodes`, `resources`, `constraints`, `rsc_defaults`, `op_defaults`,
+    /// `tags`, `acls`, `alerts` or `fencing-topology`.
     pub fn section(&self, name: &str) -> Option<Element<'_>> {
         self.configuration()?.child(name)
     }
 
-    /// A section of the configuration, made if it is missing.
+    /// Returns a section of the configuration, and creates it if it is missing.
     pub fn section_or_new(&mut self, name: &str) -> NodeId {
         if let Some(section) = self.section(name) {
             return section.node();
@@ -188,32 +183,27 @@ impl Cib {
         self.document.append_element(configuration, name)
     }
 
-    /// `<crm_config>`.
     pub fn crm_config(&self) -> Option<Element<'_>> {
         self.section("crm_config")
     }
 
-    /// `<nodes>`.
     pub fn nodes(&self) -> Option<Element<'_>> {
         self.section("nodes")
     }
 
-    /// `<resources>`.
     pub fn resources(&self) -> Option<Element<'_>> {
         self.section("resources")
     }
 
-    /// `<constraints>`.
     pub fn constraints(&self) -> Option<Element<'_>> {
         self.section("constraints")
     }
 
-    /// `<status>`.
     pub fn status(&self) -> Option<Element<'_>> {
         self.root().child("status")
     }
 
-    /// `<status>`, made if it is missing.
+    /// Returns `<status>`, and creates it if it is missing.
     pub fn status_or_new(&mut self) -> NodeId {
         match self.status() {
             Some(status) => status.node(),
@@ -230,17 +220,17 @@ impl Cib {
     }
 }
 
-/// The feature set that a new CIB carries: Pacemaker 3.0's.
+/// The feature set of a new CIB, that of Pacemaker 3.0.
 pub const FEATURE_SET: &str = "3.20.0";
 
-/// What `dc-version` says of a cluster of ours: the version of Pacemaker that it stands in for, and who does.
+/// The `dc-version` of a Hafen cluster: the Pacemaker version that it is compatible with, and Hafen's name.
 pub const DC_VERSION: &str = "3.0.0-hafen";
 
-/// The schema that a new CIB names: Pacemaker 3.0's.
+/// The schema of a new CIB, that of Pacemaker 3.0.
 pub const SCHEMA: &str = "pacemaker-4.0";
 
 impl Version {
-    /// The version in an element's attributes; what is missing or not a number is 0.
+    /// Reads the version from an element's attributes. A missing or non-numeric field is 0.
     pub fn of(element: Element<'_>) -> Version {
         let field = |name| element.attribute(name).and_then(|value| value.parse().ok()).unwrap_or(0);
         Version {

@@ -1,4 +1,4 @@
-//! Digests of a CIB: ours, which is quick after a change, and Pacemaker's.
+//! Digests of a CIB: Hafen's own, which is incremental, and Pacemaker's.
 
 use md5::{Digest, Md5};
 
@@ -6,28 +6,28 @@ use crate::cib::Cib;
 use crate::xml::arena::{Kind, NONE};
 use crate::xml::{Document, NodeId};
 
-/// What Pacemaker leaves out of its digest: who changed the CIB, when and why.
+/// The attributes that Pacemaker's digest omits. They record the time and origin of a change.
 const NOT_IN_V3: [&str; 5] =
     ["cib-last-written", "crm-debug-origin", "update-client", "update-origin", "update-user"];
 
 impl Cib {
-    /// The digest of everything in the CIB: 32 hexadecimal digits.
+    /// Returns the digest of the CIB as 32 hexadecimal digits.
     ///
-    /// It is the MD5 of the root, where an element's MD5 covers its name, its attributes in order,
-    /// and its children's MD5 in order, comments and texts among them. The MD5 of subtrees is kept
-    /// ([`Cib::refresh_digest`]), so that a change costs the hashing of its ancestors only.
+    /// This is the MD5 of the root. An element's MD5 covers its name, its attributes in order, and the MD5s of its children in
+    /// order, including comments and text. The hashes of subtrees are cached ([`Cib::refresh_digest`]), so after a change only
+    /// its ancestors are hashed again.
     pub fn digest(&self) -> String {
         hexadecimal(self.document().hash(self.root().node().0))
     }
 
-    /// Compute what changed since the last call, so that [`Cib::digest`] is cheap.
+    /// Updates the cached hashes, so that [`Cib::digest`] is cheap, and returns the digest.
     pub fn refresh_digest(&mut self) -> String {
         self.document_mut().refresh_hashes();
         self.digest()
     }
 
-    /// The digest as `cibadmin --md5-sum-versioned` prints it: the MD5 of the CIB as XML without
-    /// layout, text and instructions, without the attributes that say who wrote it.
+    /// Returns the digest that `cibadmin --md5-sum-versioned` prints: the MD5 of the compact XML without text, processing
+    /// instructions, and the attributes that record the last change.
     pub fn digest_v3(&self) -> String {
         self.document().digest_v3()
     }
@@ -41,8 +41,8 @@ impl Document {
         hexadecimal(Md5::digest(copy.root().to_xml_compact()).into())
     }
 
-    /// The digest as `cibadmin --md5-sum` prints it, as it stands beside a CIB on disk: the MD5 of the XML without layout between
-    /// a blank and a newline.
+    /// Returns the digest that `cibadmin --md5-sum` prints, which is also stored next to a CIB file: the MD5 of a space, the
+    /// compact XML and a newline.
     pub fn digest_on_disk(&self) -> String {
         let mut copy = self.clone();
         strip(&mut copy, &[]);
@@ -73,7 +73,7 @@ fn strip(document: &mut Document, attributes: &[&str]) {
     }
 }
 
-/// A hash as digests are written.
+/// Formats a hash as lowercase hexadecimal digits.
 #[must_use]
 pub fn hexadecimal(hash: [u8; 16]) -> String {
     let digit = |value: u8| char::from(if value < 10 { b'0' + value } else { b'a' + value - 10 });

@@ -1,38 +1,38 @@
-//! Changing a CIB the way `cibadmin` does: create, modify, replace, delete.
+//! Edits of a CIB with the semantics of `cibadmin`: create, modify, replace and delete.
 //!
-//! None of these changes the version: see [`Cib::bump_epoch`] and [`Cib::bump_num_updates`].
+//! None of them changes the version: see [`Cib::bump_epoch`] and [`Cib::bump_num_updates`].
 
 use crate::cib::{Cib, Version};
 use crate::xml::{Element, NodeId};
 
-/// Why a change of the CIB is refused.
+/// The reason why an edit is rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EditError {
-    /// There is an element of that name and id already.
+    /// An element with this ID already exists.
     #[error("{0} exists already")]
     Exists(String),
     /// There is no such element.
     #[error("there is no {0}")]
     Missing(String),
-    /// The CIB has no section of that name, and none can be made.
+    /// The named section is not the one that holds this kind of element.
     #[error("`{0}` is not a section of the CIB")]
     Section(String),
 }
 
 impl Cib {
-    /// Raise the epoch and set `num_updates` to 0: what a change of the configuration does.
+    /// Increments `epoch` and resets `num_updates`, as a configuration change requires.
     pub fn bump_epoch(&mut self) {
         let Version { admin_epoch, epoch, .. } = self.version();
         self.set_version(Version { admin_epoch, epoch: epoch.saturating_add(1), num_updates: 0 });
     }
 
-    /// Raise `num_updates`: what a change of the status does.
+    /// Increments `num_updates`, as a status change requires.
     pub fn bump_num_updates(&mut self) {
         let version = self.version();
         self.set_version(Version { num_updates: version.num_updates.saturating_add(1), ..version });
     }
 
-    /// Put a copy of an element `<configuration>` in the place of this CIB's.
+    /// Replaces `<configuration>` with a copy of the given one.
     pub fn replace_configuration(&mut self, configuration: Element<'_>) {
         let root = self.root().node();
         let position = match self.configuration() {
@@ -47,7 +47,7 @@ impl Cib {
         self.document_mut().insert_copy(root, position, configuration);
     }
 
-    /// The section of the CIB that holds an element of a name, such as `resources` for `primitive`.
+    /// Returns the section that holds elements of this name, such as `resources` for `primitive`.
     pub fn section_of(element_name: &str) -> Option<&'static str> {
         Some(match element_name {
             "cluster_property_set" => "crm_config",
@@ -63,7 +63,7 @@ impl Cib {
         })
     }
 
-    /// Find the element that stands for the given one: the same name, and the same id if it has one.
+    /// Finds the element that matches the given one: by name, and by ID if it has one.
     pub fn find_like(&self, element: Element<'_>) -> Option<Element<'_>> {
         if element.name() == "cib" {
             return Some(self.root());
@@ -78,7 +78,7 @@ impl Cib {
         }
     }
 
-    /// Add a copy of an element below `parent` (`cibadmin --create`).
+    /// Adds a copy of an element below `parent` (`cibadmin --create`).
     pub fn create(&mut self, parent: NodeId, element: Element<'_>) -> Result<NodeId, EditError> {
         let holder = self.document().element(parent);
         let taken = element.id().is_some_and(|id| {
@@ -91,7 +91,7 @@ impl Cib {
         Ok(self.document_mut().append_copy(parent, element))
     }
 
-    /// Add a copy of an element to a section of the configuration, or to `status`.
+    /// Adds a copy of an element to a section of the configuration, or to `status`.
     pub fn create_in(&mut self, section: &str, element: Element<'_>) -> Result<NodeId, EditError> {
         if Cib::section_of(element.name()).is_some_and(|right| right != section) {
             return Err(EditError::Section(section.to_string()));
@@ -100,9 +100,8 @@ impl Cib {
         self.create(parent, element)
     }
 
-    /// Merge an element into the one that stands for it (`cibadmin --modify`): its attributes are
-    /// set, its children merged in the same way, or added where there are none. With
-    /// `allow_create` it is added to its section if it is missing.
+    /// Merges an element into the matching one (`cibadmin --modify`). Sets its attributes, merges matching children recursively,
+    /// and adds the others. With `allow_create`, an element without a match is added to its section.
     pub fn modify(&mut self, element: Element<'_>, allow_create: bool) -> Result<NodeId, EditError> {
         let Some(found) = self.find_like(element).map(Element::node) else {
             return match Cib::section_of(element.name()) {
@@ -130,7 +129,7 @@ impl Cib {
         Ok(found)
     }
 
-    /// Put a copy of an element in the place of the one that stands for it (`cibadmin --replace`).
+    /// Replaces the matching element with a copy of the given one (`cibadmin --replace`).
     pub fn replace(&mut self, element: Element<'_>) -> Result<NodeId, EditError> {
         let Some(found) = self.find_like(element) else {
             return Err(EditError::Missing(described(element)));
@@ -144,8 +143,8 @@ impl Cib {
         Ok(self.document_mut().insert_copy(parent, position, element))
     }
 
-    /// Remove the element that stands for the given one and has all of its attributes
-    /// (`cibadmin --delete`); `false` if there is none.
+    /// Removes the matching element if it has all attribute values of the given one (`cibadmin --delete`). Returns whether it was
+    /// removed.
     pub fn delete(&mut self, element: Element<'_>) -> bool {
         let Some(found) = self.find_like(element) else { return false };
         let all = element.attributes().all(|(name, value)| found.attribute(name) == Some(value));
@@ -157,7 +156,7 @@ impl Cib {
         true
     }
 
-    /// Remove the element of the configuration with an id; `false` if there is none.
+    /// Removes the configuration element with this ID. Returns `false` if there is none.
     pub fn delete_id(&mut self, id: &str) -> bool {
         match self.document().by_id(id).filter(|found| found.parent().is_some()) {
             Some(found) => {

@@ -1,8 +1,8 @@
-//! Options of fence agents that go by two names. An agent takes both for one option, of which the last one counts.
+//! Fence agent options that have two names. An agent treats both as one option, and the last value wins.
 
 use std::borrow::Cow;
 
-/// The name of today and the old one, as the metadata of fence-agents tell them (`obsoletes`).
+/// Pairs of current and obsolete name, from `obsoletes` in the metadata of fence-agents.
 const NAMES: [(&str, &str); 13] = [
     ("action", "option"),
     ("command_prompt", "cmd_prompt"),
@@ -19,7 +19,7 @@ const NAMES: [(&str, &str); 13] = [
     ("username", "login"),
 ];
 
-/// Today's name of an option. Names with `-` are old ones of those with `_`.
+/// Returns the current name of an option. A name with `-` is the obsolete form of the name with `_`.
 #[must_use]
 pub fn name_of_today(name: &str) -> Cow<'_, str> {
     match NAMES.iter().find(|(_, old)| *old == name) {

@@ -6,12 +6,14 @@ use crate::metadata::AgentMetadata;
 use crate::patchset::Patchset;
 use crate::xml::Document;
 
-/// What separates the parts of an input: a CIB, then other CIBs or patchsets.
+/// Separator of an input's parts: a CIB, followed by other CIBs or patchsets.
 pub const SEPARATOR: &[u8] = b"\n====\n";
 
-/// Take an input through everything that reads foreign bytes. Panics if a promise is broken:
-/// what is read and written again is the same; a patchset that fails changes nothing; a difference
-/// that is applied gives the other CIB.
+/// Runs an input through all code that reads untrusted bytes. Panics if an invariant is violated:
+///
+/// - A document survives a round trip through XML.
+/// - A failed patchset changes nothing.
+/// - Applying the diff of two CIBs to the first yields the second.
 pub fn run(input: &[u8]) {
     let mut parts = split(input).into_iter();
     let Some(document) = parts.next().and_then(parse) else { return };

@@ -1,8 +1,8 @@
-//! `pure` — the cluster information base (CIB): an ordered XML tree that loses nothing, its
-//! versions and patchsets, and typed views in the terms of Pacemaker's configuration.
+//! `pure` — the cluster information base (CIB): a lossless, ordered XML tree, its versions and patchsets, and typed views in the
+//! terms of Pacemaker's configuration.
 //!
-//! The tree ([`xml`]) is an arena: node ids are small and `Copy`, names are interned, values are
-//! ranges of one text buffer. Everything else stands on it.
+//! The tree ([`xml`]) is an arena: node IDs are small and `Copy`, names are interned, and values are ranges of one text buffer.
+//! All other modules build on it.
 
 pub mod xml;
 

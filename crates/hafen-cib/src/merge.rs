@@ -1,30 +1,26 @@
-//! Two changes of one configuration brought together, as long as they touch different objects.
+//! Three-way merge of two changes to a configuration. It succeeds unless both change the same object in different ways.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{Cib, Element, NodeId};
 
-/// What both changes touch, differently: its element and its id, for example `primitive vm1`.
+/// Identifies an object, such as `primitive vm1`. [`merge`] returns those that both sides changed differently.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Conflict {
-    /// The element's name.
     pub element: String,
-    /// The object's id.
+    /// The object's ID, or the name of an nvpair.
     pub id: String,
 }
 
-/// An object's changes.
+/// The kind of change to an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Touch {
-    /// It is new.
     Created,
-    /// It is another one now.
     Changed,
-    /// It is gone.
     Deleted,
 }
 
-/// Below these, each child is an object of its own; everything else is one as a whole.
+/// Elements whose children are merged one by one. Any other element is merged as a whole.
 const CONTAINERS: [&str; 14] = [
     "configuration",
     "crm_config",
@@ -42,14 +38,14 @@ const CONTAINERS: [&str; 14] = [
     "instance_attributes",
 ];
 
-/// A set is a container where it is no part of an object: in these sections.
+/// The sections in which an attribute set is a container. Elsewhere it is part of an object.
 const SECTIONS_OF_SETS: [&str; 3] = ["crm_config", "rsc_defaults", "op_defaults"];
 
-/// Makes the changes from `base` to `ours` in `theirs`, which came from `base` too.
+/// Applies the changes from `base` to `ours` onto `theirs`, which also derives from `base`.
 ///
 /// # Errors
 ///
-/// What both changed differently; `theirs` is as it was then.
+/// Returns the conflicting objects, and leaves `theirs` unchanged.
 pub fn merge(base: &Cib, ours: &Cib, theirs: &mut Cib) -> Result<(), Vec<Conflict>> {
     theirs.refresh_digest();
     let mut merged = theirs.clone();
@@ -67,7 +63,7 @@ pub fn merge(base: &Cib, ours: &Cib, theirs: &mut Cib) -> Result<(), Vec<Conflic
     Err(conflicts.into_iter().collect())
 }
 
-/// Which objects differ between two configurations: what happened to them, their elements and ids.
+/// Returns the objects that differ between two configurations, each with the kind of change.
 #[must_use]
 pub fn touched(before: &Cib, after: &Cib) -> Vec<(Touch, Conflict)> {
     let mut found = Vec::new();
@@ -137,7 +133,7 @@ fn merge_children(
     }
 }
 
-/// Puts a new object behind the one that it stands behind in its own configuration, or at the end.
+/// Inserts a new object after the sibling that precedes it in its own configuration, or at the end if there is no such sibling.
 fn add_new(merged: &mut Cib, place: NodeId, mine: Element<'_>) {
     let siblings = mine.parent().into_iter().flat_map(Element::children);
     let before = siblings.take_while(|child| child.node() != mine.node()).last();
@@ -155,7 +151,7 @@ fn named(element: Element<'_>) -> Conflict {
     Conflict { element: element.name().to_owned(), id }
 }
 
-/// What an object is known by among its siblings.
+/// Identifies an object among its siblings, by element name and ID.
 fn key(element: Element<'_>) -> (String, Option<String>) {
     (element.name().to_owned(), element.id().map(str::to_owned))
 }
@@ -174,7 +170,7 @@ fn same_attributes(one: Element<'_>, other: Element<'_>) -> bool {
     one.attributes().collect::<BTreeSet<_>>() == other.attributes().collect::<BTreeSet<_>>()
 }
 
-/// By their hashes: what has kept its hash costs nothing, however much is below it.
+/// Compares by hash, which costs nothing for a subtree whose hash is cached.
 fn is_same(one: Element<'_>, other: Element<'_>) -> bool {
     one.document().hash(one.node().0) == other.document().hash(other.node().0)
 }

@@ -1,4 +1,4 @@
-//! What an agent says about itself: the OCF meta-data.
+//! Parser for the OCF meta-data of an agent.
 
 use crate::values::{parse_boolean, parse_duration_ms};
 use crate::xml::{Document, Element, ParseError, ParseErrorKind};
@@ -6,51 +6,38 @@ use crate::xml::{Document, Element, ParseError, ParseErrorKind};
 /// An agent's meta-data.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct AgentMetadata {
-    /// The agent's name.
     pub name: String,
-    /// The agent's version.
     pub version: String,
-    /// One line about it.
     pub short_description: String,
-    /// More about it.
     pub long_description: String,
-    /// Its parameters, in order.
     pub parameters: Vec<Parameter>,
-    /// Its actions, in order.
     pub actions: Vec<Action>,
 }
 
 /// A parameter of an agent.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Parameter {
-    /// The name.
     pub name: String,
-    /// It must be given.
     pub required: bool,
-    /// Two resources must not have the same value (`unique`, or a `unique-group` of its own).
+    /// Whether the parameter is marked `unique` or belongs to a `unique-group`.
     pub unique: bool,
-    /// Parameters whose values together must not be the same in two resources.
+    /// The group of parameters whose combined values must differ between resources.
     pub unique_group: Option<String>,
-    /// A change needs no restart, only `reload-agent`.
+    /// Whether a change needs only `reload-agent` instead of a restart.
     pub reloadable: bool,
-    /// Another parameter should be used.
     pub deprecated: bool,
     /// `string`, `integer`, `boolean`, `time`, `select`, ...
     pub content_type: String,
-    /// The value that holds when none is given.
     pub default: Option<String>,
-    /// The values of a `select`.
+    /// The allowed values of a `select`.
     pub options: Vec<String>,
-    /// One line about it.
     pub short_description: String,
-    /// More about it.
     pub long_description: String,
 }
 
 /// An action of an agent.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Action {
-    /// The name.
     pub name: String,
     /// The timeout that the agent suggests, in milliseconds.
     pub timeout_ms: Option<u64>,
@@ -58,19 +45,19 @@ pub struct Action {
     pub interval_ms: Option<u64>,
     /// The suggested delay before the first run, in milliseconds.
     pub start_delay_ms: Option<u64>,
-    /// How deep the check goes; 0 is the plain one.
+    /// The check level. 0 is the basic check.
     pub depth: u32,
     /// The role that the action is for.
     pub role: Option<String>,
-    /// Fence agents: run `on` when a node joins.
+    /// For fence agents: whether to run `on` when a node joins.
     pub automatic: bool,
-    /// Fence agents: run on the node that is to be unfenced.
+    /// For fence agents: whether the action runs on the node to be unfenced.
     pub on_target: bool,
 }
 
 impl AgentMetadata {
-    /// Read meta-data. A document type declaration, which nearly every agent writes, is passed over
-    /// if it has no declarations of its own. The root has to be `<resource-agent>`.
+    /// Parses meta-data, whose root must be `<resource-agent>`. Nearly every agent prints a document type declaration. It is
+    /// skipped unless it contains declarations of its own.
     pub fn parse(source: &str) -> Result<AgentMetadata, ParseError> {
         let document = Document::parse(&without_doctype(source))?;
         let root = document.root();
@@ -94,12 +81,11 @@ impl AgentMetadata {
         })
     }
 
-    /// The parameter of a name.
     pub fn parameter(&self, name: &str) -> Option<&Parameter> {
         self.parameters.iter().find(|parameter| parameter.name == name)
     }
 
-    /// The first action of a name.
+    /// Returns the first action with this name.
     pub fn action(&self, name: &str) -> Option<&Action> {
         self.actions.iter().find(|action| action.name == name)
     }
@@ -109,13 +95,13 @@ impl AgentMetadata {
         self.action("migrate_to").is_some() && self.action("migrate_from").is_some()
     }
 
-    /// Whether the agent can take changed parameters without a restart.
+    /// Whether the agent can apply changed parameters without a restart.
     pub fn can_reload(&self) -> bool {
         self.action("reload-agent").is_some() && self.parameters.iter().any(|parameter| parameter.reloadable)
     }
 }
 
-/// The source with a plain `<!DOCTYPE ...>` blanked out, so that lines and columns stay right.
+/// Returns the source with a plain `<!DOCTYPE ...>` blanked out, which preserves line and column numbers.
 fn without_doctype(source: &str) -> String {
     let Some(start) = source.find("<!DOCTYPE") else { return source.to_string() };
     let before_root = source[..start].split('<').skip(1).all(|tag| tag.starts_with(['?', '!']));
@@ -133,7 +119,7 @@ fn text_of(value: Option<&str>) -> String {
     value.unwrap_or("").to_string()
 }
 
-/// The English description, or else the first.
+/// Returns the English description, or else the first one.
 fn description(element: Element<'_>, name: &str) -> String {
     let english = element
         .children_named(name)
@@ -148,7 +134,7 @@ fn is_true(element: Element<'_>, name: &str) -> bool {
 fn parameter(element: Element<'_>) -> Parameter {
     let content = element.child("content");
     let attribute = |name: &str| content.and_then(|content| content.attribute(name));
-    // In OCF 1.1 `unique` is gone from the meaning of reloading: `reloadable` and `unique-group` say it.
+    // In OCF 1.1, `unique` has no effect on reloading. `reloadable` and `unique-group` replace it.
     let unique_group = element.attribute("unique-group").map(str::to_string);
     Parameter {
         name: text_of(element.attribute("name")),

@@ -1,39 +1,33 @@
 //! The options of the cluster, of resources and of operations, with Pacemaker 3.0's defaults.
 
-/// The value that means: as if nothing were set.
+/// The value that makes an option count as unset.
 pub const DEFAULT_MARK: &str = "#default";
 
-/// What values an option takes.
+/// The type of an option's values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OptionType {
     /// `true`, `false` and their other spellings.
     Boolean,
     /// A [`crate::values::Score`].
     Score,
-    /// A time that is not negative.
+    /// A non-negative duration.
     Duration,
-    /// A time that may be negative.
+    /// A duration that may be negative.
     Timeout,
-    /// A whole number.
     Integer,
     /// A number with `%`.
     Percentage,
-    /// One of several words.
+    /// One of the listed keywords.
     Select(&'static [&'static str]),
-    /// Any text.
     Text,
 }
 
-/// An option.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OptionInfo {
-    /// Its name.
     pub name: &'static str,
-    /// Its values.
     pub values: OptionType,
-    /// What holds when it is not set; `None` if nothing does.
     pub default: Option<&'static str>,
-    /// The cluster sets it itself.
+    /// Whether the cluster sets the option itself.
     pub generated: bool,
 }
 
@@ -51,7 +45,7 @@ const fn generated(name: &'static str, values: OptionType, default: Option<&'sta
 
 use OptionType::{Boolean, Duration, Integer, Percentage, Score, Select, Text, Timeout};
 
-/// The properties of the cluster: Pacemaker's, then our own.
+/// The cluster properties: Pacemaker's, then Hafen's own.
 pub const CLUSTER_OPTIONS: &[OptionInfo] = &[
     generated("dc-version", Text, None),
     generated("cluster-infrastructure", Text, None),
@@ -104,7 +98,7 @@ pub const CLUSTER_OPTIONS: &[OptionInfo] = &[
     option("node-health-yellow", Score, "0"),
     option("node-health-red", Score, "-INFINITY"),
     option("placement-strategy", Select(&["default", "utilization", "minimal", "balanced"]), "default"),
-    // Our own.
+    // Hafen's own properties.
     option("fencing-proof-minimum", Select(&["none", "human", "agent-reported", "off-verified"]), "none"),
     option("fencing-check-interval", Duration, "1h"),
     option("daemon-restart-timeout", Duration, "20s"),
@@ -119,7 +113,7 @@ pub const CLUSTER_OPTIONS: &[OptionInfo] = &[
     option("capacity-hosts-lost", Integer, "1"),
 ];
 
-/// What our own properties mean: the name, and a line about it.
+/// Hafen's own properties, as name and one-line description.
 pub const OWN_OPTIONS: &[(&str, &str)] = &[
     (
         "fencing-proof-minimum",
@@ -153,7 +147,7 @@ pub const OWN_OPTIONS: &[(&str, &str)] = &[
     ("capacity-hosts-lost", "How many lost hosts capacity-policy plans for"),
 ];
 
-/// Names under which later releases of Pacemaker know the same property, and the name used here.
+/// Property names from later Pacemaker releases, each with the name that Hafen uses.
 pub const ALIASES: &[(&str, &str)] = &[
     ("fencing-enabled", "stonith-enabled"),
     ("fencing-action", "stonith-action"),
@@ -191,7 +185,7 @@ pub const RESOURCE_OPTIONS: &[OptionInfo] = &[
     option("remote-port", Integer, "3121"),
     option("remote-connect-timeout", Timeout, "60s"),
     option("remote-allow-migrate", Boolean, "true"),
-    // Of clones.
+    // Clone options.
     unset("clone-max", Integer),
     option("clone-node-max", Integer, "1"),
     option("clone-min", Integer, "0"),
@@ -204,7 +198,7 @@ pub const RESOURCE_OPTIONS: &[OptionInfo] = &[
     option("promoted-node-max", Integer, "1"),
 ];
 
-/// The parameters of fence devices that the cluster obeys itself, beside those that [`fencing_parameter`] makes up.
+/// The fence device parameters that the cluster itself interprets. [`fencing_parameter`] also recognizes the per-action ones.
 pub const FENCING_PARAMETERS: &[OptionInfo] = &[
     unset("pcmk_host_map", Text),
     unset("pcmk_host_list", Text),
@@ -219,7 +213,7 @@ pub const FENCING_PARAMETERS: &[OptionInfo] = &[
 pub const FENCING_ACTIONS: &[&str] =
     &["reboot", "off", "on", "list", "monitor", "status", "metadata", "validate-all"];
 
-/// The type of a parameter of fence devices whose name begins with `pcmk_`; `None` if there is no such parameter.
+/// Returns the type of a `pcmk_*` parameter of fence devices, or `None` if there is no such parameter.
 pub fn fencing_parameter(name: &str) -> Option<OptionType> {
     if let Some(known) = FENCING_PARAMETERS.iter().find(|known| known.name == name) {
         return Some(known.values);
@@ -251,18 +245,17 @@ pub const OPERATION_OPTIONS: &[OptionInfo] = &[
     option("record-pending", Boolean, "true"),
 ];
 
-/// The name that stands in [`CLUSTER_OPTIONS`] for a property or one of its aliases.
+/// Resolves an alias to its name in [`CLUSTER_OPTIONS`]. Other names are returned unchanged.
 pub fn canonical_property(name: &str) -> &str {
     ALIASES.iter().find(|(alias, _)| *alias == name).map_or(name, |(_, canonical)| canonical)
 }
 
-/// The option of a name in one of the tables.
 pub fn find(table: &'static [OptionInfo], name: &str) -> Option<&'static OptionInfo> {
     table.iter().find(|option| option.name == name)
 }
 
 impl OptionType {
-    /// What is wrong with a value, if anything is.
+    /// Validates a value. Returns a description of the expected values if it is invalid.
     pub fn fault(self, value: &str) -> Option<String> {
         let (fits, expected) = match self {
             Boolean => (crate::values::parse_boolean(value).is_some(), "true or false".to_string()),

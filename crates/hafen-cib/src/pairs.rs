@@ -1,27 +1,27 @@
-//! Setting names and values in the sets of an element: options, parameters, attributes.
+//! Sets and removes nvpairs in an element's sets: options, parameters and attributes.
 
 use crate::cib::Cib;
 use crate::xml::{Element, NodeId};
 
-/// Where a value is to stand, if that is said.
+/// Optional IDs that select the set and the nvpair to write.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct PairIds<'a> {
-    /// The set with this id, whether it holds always or not. One that is missing is made.
+    /// The ID of the set, which may have a rule. A missing set is created.
     pub set: Option<&'a str>,
-    /// The pair with this id.
+    /// The ID of the nvpair.
     pub pair: Option<&'a str>,
 }
 
-/// What became of a pair.
+/// The result of setting an nvpair.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PairSet {
-    /// The pair's id.
+    /// The ID of the nvpair.
     pub id: String,
-    /// The set, if the pair is new in it.
+    /// The ID of the set if the nvpair was created, or `None` if it was updated.
     pub set: Option<String>,
 }
 
-/// This id, or with a number behind it when it is taken.
+/// Returns `wanted`, with a numeric suffix if that ID is taken.
 pub fn free_id(document: &crate::Document, wanted: &str) -> String {
     let mut id = wanted.to_owned();
     let mut number = 1_u32;
@@ -33,16 +33,16 @@ pub fn free_id(document: &crate::Document, wanted: &str) -> String {
 }
 
 impl Cib {
-    /// Set a name-value pair in the sets of pairs `kind` below an element: where it stands already, else in the set `set_id` or
-    /// another one that always holds.
+    /// Sets an nvpair in the sets named `kind` below `owner`. Updates an existing nvpair, or else adds one to the set `set_id` or
+    /// another set without a rule.
     pub fn set_pair(&mut self, owner: NodeId, kind: &str, set_id: &str, name: &str, value: &str) {
         self.set_pair_at(owner, (kind, set_id), PairIds::default(), name, |_| value.to_owned());
     }
 
-    /// The same where it may be said which set and which pair is meant. `value` is asked with the old value, if there is one.
+    /// Like [`Cib::set_pair`], but `ids` can select the set and the nvpair. `value` is called with the old value, if any.
     ///
-    /// A pair that stands in several sets is changed where it always holds. A new one never comes into a set that has a rule,
-    /// unless that set is named.
+    /// If the name occurs in several sets, a set without a rule is preferred. A new nvpair is never added to a set with a rule,
+    /// unless `ids` names that set.
     pub fn set_pair_at(
         &mut self,
         owner: NodeId,
@@ -68,7 +68,7 @@ impl Cib {
         PairSet { id, set: Some(set_id) }
     }
 
-    /// The pair of that name, rather one that always holds.
+    /// Finds the nvpair with this name, preferring sets without a rule.
     fn old_pair(&self, owner: NodeId, kind: &str, ids: PairIds<'_>, name: &str) -> Option<Element<'_>> {
         let is_meant = |set: &Element<'_>| ids.set.is_none_or(|id| set.id() == Some(id));
         let fits = |pair: &Element<'_>| {
@@ -79,7 +79,7 @@ impl Cib {
         in_order.flat_map(|set| set.children_named("nvpair")).find(fits)
     }
 
-    /// Where a new pair comes to stand.
+    /// Returns the set for a new nvpair, and creates it if needed.
     fn set_for_new(&mut self, owner: NodeId, kind: &str, default: &str, named: Option<&str>) -> NodeId {
         let sets = || self.document().element(owner).children_named(kind);
         let with_id = |id: &str| sets().find(|set| is_own(set) && set.id() == Some(id));
@@ -97,38 +97,39 @@ impl Cib {
         set
     }
 
-    /// An id that nothing has: this one, or this one with a number.
+    /// Returns `wanted`, with a numeric suffix if that ID is taken.
     fn free_id(&self, wanted: &str) -> String {
         let is_free = |id: &String| self.document().by_id(id).is_none();
         let numbered = (1_u32..).map(|number| format!("{wanted}-{number}"));
         std::iter::once(wanted.to_owned()).chain(numbered).find(is_free).unwrap_or_default()
     }
 
-    /// Remove a name-value pair from the sets of pairs below an element, if there is one.
+    /// Removes one nvpair with this name from the sets below `owner`, preferring sets without a rule.
     pub fn remove_pair(&mut self, owner: NodeId, kind: &str, name: &str) {
         if let Some(pair) = self.old_pair(owner, kind, PairIds::default(), name).map(Element::node) {
             self.document_mut().remove(pair);
         }
     }
 
-    /// Set a cluster property: where it stands already, else in the set `cib-bootstrap-options` or another one that always holds.
+    /// Sets a cluster property. Updates an existing nvpair, or else adds one to `cib-bootstrap-options` or another set without a
+    /// rule.
     pub fn set_property(&mut self, name: &str, value: &str) {
         let section = self.section_or_new("crm_config");
         self.set_pair(section, "cluster_property_set", "cib-bootstrap-options", name, value);
     }
 }
 
-/// Whether a set has pairs of its own: one that refers to another has none.
+/// Whether a set has its own nvpairs instead of an `id-ref`.
 fn is_own(set: &Element<'_>) -> bool {
     set.attribute("id-ref").is_none()
 }
 
-/// A set with a rule holds at times only.
+/// Whether a set has its own nvpairs and no rule, and so always applies.
 fn always_holds(set: &Element<'_>) -> bool {
     is_own(set) && set.child("rule").is_none()
 }
 
-/// An id without what ids must not have.
+/// Replaces the characters that an ID must not contain with `.`.
 fn sanitized(id: &str) -> String {
     let fits = |letter: char| letter.is_alphanumeric() || matches!(letter, '-' | '_' | '.');
     id.chars().map(|letter| if fits(letter) { letter } else { '.' }).collect()
@@ -138,13 +139,13 @@ fn sanitized(id: &str) -> String {
 mod tests {
     use super::*;
 
-    /// A CIB with these sets of properties.
+    /// Builds a CIB with these property sets.
     fn cib(sets: &str) -> Cib {
         Cib::parse(&format!("<cib><configuration><crm_config>{sets}</crm_config></configuration></cib>"))
             .expect("a CIB")
     }
 
-    /// Each pair as `SET NAME=VALUE`.
+    /// Lists each nvpair as `SET NAME=VALUE`.
     fn held(cib: &Cib) -> Vec<String> {
         let sets = cib.crm_config().into_iter().flat_map(Element::children);
         let text = |element: Element<'_>, name| element.attribute(name).unwrap_or_default().to_owned();

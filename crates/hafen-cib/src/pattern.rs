@@ -1,6 +1,7 @@
 //! The patterns of constraints: POSIX extended regular expressions, with the GNU escapes that Pacemaker has on Linux.
 //!
-//! The same ids match as with Pacemaker. Where several alternatives fit, a submatch has the first one, and not the longest.
+//! A pattern matches the same IDs as in Pacemaker. If several alternatives match, a submatch captures the first one, not the
+//! longest.
 
 use std::iter::Peekable;
 use std::str::Chars;
@@ -10,14 +11,14 @@ use regex_lite::{Regex, RegexBuilder};
 const BYTES_MAXIMUM: usize = 32 << 10;
 /// Limit of a compiled pattern, in bytes. Matching takes time in proportion to it.
 const COMPILED_BYTES_MAXIMUM: usize = 4 << 20;
-/// `%0` to `%9`.
+/// Number of submatches: `%0` to `%9`.
 const SUBMATCHES: usize = 10;
 const CLASSES: [&str; 12] = [
     "alnum", "alpha", "blank", "cntrl", "digit", "graph", "lower", "print", "punct", "space", "upper",
     "xdigit",
 ];
 
-/// The value of `rsc-pattern`. After a leading `!`, it selects what does not match.
+/// The value of `rsc-pattern`. With a leading `!`, it selects the IDs that do not match.
 #[derive(Clone, Debug)]
 pub struct Pattern {
     regex: Regex,
@@ -26,10 +27,7 @@ pub struct Pattern {
 }
 
 impl Pattern {
-    /// Reads a pattern.
-    ///
-    /// # Errors
-    /// What is wrong with it.
+    /// Parses a pattern. The error describes why it is invalid.
     pub fn parse(text: &str) -> Result<Self, String> {
         if text.len() > BYTES_MAXIMUM {
             return Err(format!("it is longer than {BYTES_MAXIMUM} bytes"));
@@ -44,7 +42,8 @@ impl Pattern {
         Ok(Self { regex, is_negated: body.is_some(), is_extended: reader.is_extended })
     }
 
-    /// The submatches, the whole match first, if it selects this id. A negated pattern has none.
+    /// Returns the submatches, starting with the whole match, or `None` if the pattern does not select this ID. A negated pattern
+    /// has no submatches.
     #[must_use]
     pub fn find(&self, id: &str) -> Option<Vec<String>> {
         match (self.regex.captures(id), self.is_negated) {
@@ -56,21 +55,21 @@ impl Pattern {
         }
     }
 
-    /// Whether it has syntax that the first releases ignored or misread: `|`, `^` or `$` in a group, a repeated group,
-    /// a count, a named class, or an escape such as `\w`.
+    /// Whether the pattern uses syntax that Hafen's first releases ignore or misread: `|`, `^` or `$` in a group, a repeated
+    /// group, a count, a named class, or an escape such as `\w`.
     #[must_use]
     pub fn is_extended(&self) -> bool {
         self.is_extended
     }
 }
 
-/// Translates a pattern into the library's syntax, which gives other meanings to escapes and brackets.
+/// Translates a pattern into the syntax of the regex library, in which escapes and brackets have other meanings.
 struct Reader<'a> {
     letters: Peekable<Chars<'a>>,
     regex: String,
-    /// Where the open groups begin in `regex`.
+    /// The start offsets of the open groups in `regex`.
     groups: Vec<usize>,
-    /// Where the last thing begins that can be repeated, and whether it is a single character.
+    /// The start offset of the last repeatable atom, and whether it is a single character.
     atom: Option<(usize, bool)>,
     is_extended: bool,
 }
@@ -111,7 +110,7 @@ impl Reader<'_> {
         let (start, is_single) =
             self.atom.ok_or_else(|| format!("`{sign}` has nothing to repeat. For any text, write `.*`"))?;
         self.is_extended |= !is_single || sign == '{';
-        // After another repetition, `?` would ask for the shortest match.
+        // Wrap the atom in a group. Otherwise a `?` after another repetition would make it non-greedy.
         self.regex.insert_str(start, "(?:");
         let mut text = format!("){sign}");
         if sign == '{' {

@@ -1,11 +1,11 @@
-//! Which parameters are secrets, and what is shown in their place.
+//! Recognizes secret parameters by name, and defines the placeholders for their values.
 
 /// Shown in place of a secret.
 pub const MASK: &str = "******";
-/// The value of a parameter whose real value is in a file of the host (`cibsecret`).
+/// The placeholder for a value that `cibsecret` keeps in a file on the host.
 pub const IN_FILE: &str = "lrm://";
 
-/// Whether a parameter of that name holds a secret: Pacemaker's `passw.*`, and what agents call theirs else.
+/// Whether a parameter's name marks it as a secret: Pacemaker's `passw.*`, and other names that agents use.
 #[must_use]
 pub fn is_secret(name: &str) -> bool {
     let name = name.to_ascii_lowercase();

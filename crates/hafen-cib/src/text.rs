@@ -1,4 +1,4 @@
-//! Text as files hold it: compressed or not, and in the encodings in which people and programs save it.
+//! Decodes the content of files to UTF-8, from the common compression formats and character encodings.
 
 use std::io::{self, Read, Write};
 
@@ -7,42 +7,40 @@ use thiserror::Error;
 
 use crate::xml::Limits;
 
-/// How far into a file its XML declaration is looked for.
+/// Number of bytes at the start of a file that are searched for the XML declaration.
 const DECLARATION_BYTES: usize = 256;
 
-/// Why a file's content cannot be read as text.
+/// An error in decoding a file's content.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum TextError {
-    /// A compression that is not read here.
+    /// The compression format is not supported.
     #[error("the file is compressed with {0}; unpack it first")]
     Compression(&'static str),
-    /// The compressed data end too soon, or make no sense.
+    /// The compressed data is truncated or corrupt.
     #[error("the compressed file is damaged: {0}")]
     Damaged(String),
-    /// More comes out than may be read.
+    /// The decompressed content exceeds the limit, given in MiB.
     #[error("the file has more than {0} MiB when it is unpacked")]
     Large(usize),
-    /// The XML declaration names an encoding that nobody knows.
+    /// The XML declaration names an unknown encoding.
     #[error("the file names an unknown encoding: '{0}'")]
     Encoding(String),
-    /// The bytes are not in the encoding that the file names.
+    /// The content is not valid in the file's encoding.
     #[error("the file is not in the encoding that it names: {0}")]
     Mismatch(&'static str),
 }
 
-/// The content of a file as plain UTF-8. Unpacks bzip2 and gzip, and translates UTF-16 and what an XML declaration names.
-/// Everything else comes back as it is, for the parser to judge.
+/// Converts a file's content to plain UTF-8. Decompresses bzip2 and gzip, and decodes UTF-16 and the encoding in an XML
+/// declaration. Other content is returned unchanged, for the parser to validate.
 ///
 /// # Errors
-/// The compression or the encoding is unknown, or the content does not fit it.
+///
+/// The compression or the encoding is unsupported, or the content is invalid for it.
 pub fn plain(content: Vec<u8>) -> Result<Vec<u8>, TextError> {
     plain_within(content, Limits::DEFAULT.size_bytes)
 }
 
-/// As [`plain`], and unpacks no more than `limit` bytes.
-///
-/// # Errors
-/// As [`plain`].
+/// Like [`plain`], but decompresses at most `limit` bytes.
 pub fn plain_within(content: Vec<u8>, limit: usize) -> Result<Vec<u8>, TextError> {
     let content = unpacked(content, limit)?;
     let Some(encoding) = encoding(&content)? else { return Ok(content) };
@@ -52,7 +50,7 @@ pub fn plain_within(content: Vec<u8>, limit: usize) -> Result<Vec<u8>, TextError
     }
 }
 
-/// The text with a declaration that names the encoding that it has now.
+/// Changes the encoding in the XML declaration to UTF-8.
 fn redeclared(text: &str) -> String {
     match declared(text.as_bytes()) {
         Some(old) => text.replacen(&old, "UTF-8", 1),
@@ -60,22 +58,17 @@ fn redeclared(text: &str) -> String {
     }
 }
 
-/// How a file is compressed.
+/// The compression format of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Packing {
-    /// Not at all.
     None,
-    /// As Pacemaker keeps its inputs.
+    /// The format in which Pacemaker stores scheduler inputs.
     Bzip2,
-    /// As `gzip` does.
     Gzip,
 }
 
 impl Packing {
-    /// Tells it by the first bytes.
-    ///
-    /// # Errors
-    /// They cannot be read.
+    /// Detects the format from the first bytes.
     pub fn of(content: impl Read) -> io::Result<Self> {
         let mut head = Vec::new();
         content.take(4).read_to_end(&mut head)?;
@@ -86,10 +79,7 @@ impl Packing {
         })
     }
 
-    /// A text in that form.
-    ///
-    /// # Errors
-    /// There is no memory.
+    /// Compresses a text in this format.
     pub fn pack(self, text: String) -> io::Result<Vec<u8>> {
         match self {
             Self::None => Ok(text.into_bytes()),
@@ -128,24 +118,24 @@ fn all_of(source: impl Read, limit: usize) -> Result<Vec<u8>, TextError> {
     if text.len() > limit { Err(TextError::Large(limit >> 20)) } else { Ok(text) }
 }
 
-/// The encoding to translate from; none where the content is UTF-8 or says nothing.
+/// Detects the encoding to convert from. Returns `None` if the content is UTF-8 or declares no encoding.
 fn encoding(content: &[u8]) -> Result<Option<&'static Encoding>, TextError> {
     match content {
         [0xff, 0xfe, ..] => return Ok(Some(UTF_16LE)),
         [0xfe, 0xff, ..] => return Ok(Some(UTF_16BE)),
-        // Without a mark: text begins with a character of one byte.
+        // UTF-16 without a byte order mark: detect it by two leading ASCII characters.
         [1..=0x7f, 0, 1..=0x7f, 0, ..] => return Ok(Some(UTF_16LE)),
         [0, 1..=0x7f, 0, 1..=0x7f, ..] => return Ok(Some(UTF_16BE)),
         _ => {}
     }
     let Some(label) = declared(content) else { return Ok(None) };
     let found = Encoding::for_label(label.as_bytes()).ok_or_else(|| TextError::Encoding(label.clone()))?;
-    // One that was UTF-16 and was saved again as UTF-8 keeps its old declaration.
+    // A UTF-16 file that was saved again as UTF-8 keeps its old declaration.
     let is_plain = [UTF_8, UTF_16LE, UTF_16BE].contains(&found);
     Ok((!is_plain).then_some(found))
 }
 
-/// What an XML declaration at the beginning says of the encoding.
+/// Returns the encoding named in a leading XML declaration.
 fn declared(content: &[u8]) -> Option<String> {
     let head = content.get(..DECLARATION_BYTES).unwrap_or(content);
     let head = String::from_utf8_lossy(head.strip_prefix(b"<?xml")?);
@@ -155,7 +145,7 @@ fn declared(content: &[u8]) -> Option<String> {
     Some(value[1..].split(quote).next()?.to_owned())
 }
 
-/// A text that cannot steer a terminal: control characters other than tabs and line breaks are written as `\u{1b}`.
+/// Makes a text safe to print on a terminal. Control characters other than tabs and line breaks are escaped, as in `\u{1b}`.
 #[must_use]
 pub fn printable(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
@@ -202,7 +192,7 @@ mod tests {
             (utf16(XML, u16::to_be_bytes), today),
             (latin_bytes.clone(), today),
             (bzip2(&latin_bytes), today),
-            // For the parser, which knows a byte order mark.
+            // The byte order mark is kept, because the parser handles it.
             (marked.clone().into_bytes(), marked.as_str()),
         ];
         for (at, (bytes, text)) in forms.into_iter().enumerate() {

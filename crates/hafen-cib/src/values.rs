@@ -1,9 +1,9 @@
-//! Values as the configuration writes them: booleans, scores, times.
+//! Parsers for configuration values: booleans, scores and durations.
 
 use std::fmt;
 
-/// A boolean in any of Pacemaker's spellings, in upper or lower case: `true`, `on`, `yes`, `y`, `1`
-/// and `false`, `off`, `no`, `n`, `0`.
+/// Parses a boolean in any of Pacemaker's spellings, ignoring case: `true`, `on`, `yes`, `y`, `1` and `false`, `off`, `no`, `n`,
+/// `0`.
 pub fn parse_boolean(text: &str) -> Option<bool> {
     let is = |spellings: [&str; 5]| spellings.iter().any(|spelling| text.eq_ignore_ascii_case(spelling));
     if is(["true", "on", "yes", "y", "1"]) {
@@ -20,24 +20,22 @@ pub fn parse_boolean(text: &str) -> Option<bool> {
 pub struct Score(i32);
 
 impl Score {
-    /// What `INFINITY` means: 1,000,000.
+    /// The value of `INFINITY`: 1,000,000.
     pub const INFINITY: Score = Score(1_000_000);
-    /// What `-INFINITY` means.
     pub const MINUS_INFINITY: Score = Score(-1_000_000);
 
-    /// A score, brought between minus and plus infinity.
+    /// Creates a score, clamped to plus or minus infinity.
     pub fn new(value: i64) -> Score {
         Score(value.clamp(-1_000_000, 1_000_000) as i32)
     }
 
-    /// The score as a number.
     pub fn value(self) -> i32 {
         self.0
     }
 
-    /// Read a score: a whole number, `INFINITY`, `+INFINITY` or `-INFINITY`. Larger numbers become
-    /// infinity, and what follows a number is ignored (`1.5` is 1), as Pacemaker does. The aliases `red`, `yellow` and `green` depend on the cluster's properties and
-    /// are not read here.
+    /// Parses a score: an integer, `INFINITY`, `+INFINITY` or `-INFINITY`. As in Pacemaker, larger numbers are clamped to
+    /// infinity, and text after the number is ignored (`1.5` is 1). The aliases `red`, `yellow` and `green` depend on cluster
+    /// properties, and are not accepted here.
     pub fn parse(text: &str) -> Option<Score> {
         match text {
             "INFINITY" | "+INFINITY" => return Some(Score::INFINITY),
@@ -53,7 +51,7 @@ impl Score {
         Some(Score::new(if text.starts_with('-') { -magnitude } else { magnitude }))
     }
 
-    /// Whether a text is a score and nothing more.
+    /// Whether a text is a score without trailing characters.
     pub fn is_well_formed(text: &str) -> bool {
         let (digits, rest) = split_number(text.strip_prefix(['+', '-']).unwrap_or(text));
         matches!(text, "INFINITY" | "+INFINITY" | "-INFINITY") || !digits.is_empty() && rest.is_empty()
@@ -65,7 +63,7 @@ impl Score {
     }
 }
 
-/// The digits that a text starts with, and what follows them.
+/// Splits a text into its leading digits and the rest.
 fn split_number(text: &str) -> (&str, &str) {
     text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()))
 }
@@ -73,7 +71,7 @@ fn split_number(text: &str) -> (&str, &str) {
 impl std::ops::Add for Score {
     type Output = Score;
 
-    /// Minus infinity wins over everything, plus infinity over everything else.
+    /// Adds scores. Minus infinity takes precedence over plus infinity, and both over finite scores.
     fn add(self, other: Score) -> Score {
         if self == Score::MINUS_INFINITY || other == Score::MINUS_INFINITY {
             return Score::MINUS_INFINITY;
@@ -95,10 +93,9 @@ impl fmt::Display for Score {
     }
 }
 
-/// Read a timeout in milliseconds: a number, which is in seconds unless a unit follows (`us`, `usec`,
-/// `ms`, `msec`, `s`, `sec`, `m`, `min`, `h`, `hr`), with blanks around the number as one likes.
-/// The unit may be in upper case, and a fraction is ignored. It may be negative, which some
-/// properties give a meaning.
+/// Parses a timeout into milliseconds. The number is in seconds unless a unit follows: `us`, `usec`, `ms`, `msec`, `s`, `sec`,
+/// `m`, `min`, `h` or `hr`, in any case. Whitespace around the number is allowed, and a fraction is ignored. The timeout may be
+/// negative, which has a meaning for some properties.
 pub fn parse_timeout_ms(text: &str) -> Option<i64> {
     let text = text.trim_ascii();
     let (sign, unsigned) = match text.strip_prefix('-') {
@@ -121,9 +118,8 @@ pub fn parse_timeout_ms(text: &str) -> Option<i64> {
     Some(number.saturating_mul(factor) / divisor)
 }
 
-/// Read a duration in milliseconds: a timeout that is not negative, or an ISO 8601 duration such as
-/// `PT1M30S`. There a month counts as 30 days and a year as 365, and
-/// hours and seconds may stand without the `T`, as Pacemaker has it.
+/// Parses a duration into milliseconds: a non-negative timeout, or an ISO 8601 duration such as `PT1M30S`. As in Pacemaker, a
+/// month is 30 days, a year is 365 days, and hours and seconds need no `T`.
 pub fn parse_duration_ms(text: &str) -> Option<u64> {
     let text = text.trim_ascii();
     match text.strip_prefix('P') {

@@ -1,4 +1,4 @@
-//! Statements to a CIB.
+//! Applies parsed statements to a CIB.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,18 +11,18 @@ use crate::options;
 use crate::references;
 use crate::statement::{Kind, Statement};
 
-/// What happens to what is configured already.
+/// How statements treat the existing configuration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
-    /// Objects of the text take the place of those of the same name; others stay.
+    /// Objects in the text replace those of the same name. Other objects stay.
     Update,
     /// The text is the whole configuration.
     Replace,
-    /// As [`Mode::Update`], and objects that the text does not have are removed.
+    /// Like [`Mode::Update`], but also removes the objects that are not in the text.
     Push,
 }
 
-/// The section of the configuration that holds an element; `None` if it is no object.
+/// Returns the configuration section for an element name, or `None` if such an element is not an object.
 pub(crate) fn section_of(tag: &str) -> Option<&'static str> {
     match tag {
         "master" => Some("resources"),
@@ -33,7 +33,7 @@ pub(crate) fn section_of(tag: &str) -> Option<&'static str> {
     }
 }
 
-/// In which order objects are made: what others hold comes before what holds it.
+/// Sort key for creating objects: members come before their parents.
 fn rank(statement: &Statement) -> usize {
     const RANKS: [&str; 8] =
         ["node", "template", "primitive", "bundle", "group", "master", "clone", "acl_role"];
@@ -46,26 +46,26 @@ fn rank(statement: &Statement) -> usize {
     RANKS.iter().position(|tag| *tag == statement.draft.name).unwrap_or(later)
 }
 
-/// Apply all statements, or none: what is wrong with them is told, and the CIB is as it was.
+/// Applies all statements or none. On an error, returns the diagnostics and leaves the CIB unchanged.
 ///
-/// The version of the CIB is left alone: who commits the change raises it.
+/// The CIB's version is not changed. The caller raises it when it commits.
 pub fn apply(cib: &mut Cib, statements: &[Statement], mode: Mode) -> Result<(), Vec<Diagnostic>> {
     make(cib, statements, mode, mode == Mode::Replace)
 }
 
-/// As [`apply`]; `says_all`: what the text does not say of a set of options is not in it.
+/// Like [`apply`]. With `says_all`, options that the text omits are removed from their set.
 pub(crate) fn make(
     cib: &mut Cib,
     statements: &[Statement],
     mode: Mode,
     says_all: bool,
 ) -> Result<(), Vec<Diagnostic>> {
-    // A configuration of an older schema keeps its own.
+    // A configuration with an older schema keeps its old option names.
     let is_of_today = cib.root().attribute("validate-with") == Some(hafen_cib::SCHEMA);
     let renamed = is_of_today.then(|| with_names_of_today(statements));
     let statements = renamed.as_deref().unwrap_or(statements);
     let mut changed = cib.clone();
-    // Which hosts there are the cluster says: a text that names none takes none away.
+    // The cluster maintains the node list, so a text without `node` statements removes no nodes.
     let names_nodes = statements.iter().any(|statement| statement.draft.name == "node");
     if mode == Mode::Replace {
         clear(&mut changed, names_nodes);
@@ -102,7 +102,7 @@ fn clear(cib: &mut Cib, nodes_too: bool) {
     }
 }
 
-/// Remove the objects that no statement is about.
+/// Removes the objects that no statement defines.
 fn remove_others(cib: &mut Cib, statements: &[Statement], nodes_too: bool) {
     let named: BTreeSet<&str> = statements.iter().filter_map(Statement::id).collect();
     let has = |tag: &str| statements.iter().any(|statement| statement.draft.name == tag);
@@ -129,7 +129,7 @@ fn remove_others(cib: &mut Cib, statements: &[Statement], nodes_too: bool) {
     }
 }
 
-/// Keep the members of a resource that are named.
+/// Moves the members listed in `named` out of a resource that is about to be removed.
 fn release(document: &mut Document, node: NodeId, resources: NodeId, named: &BTreeSet<&str>) {
     for member in members(document.element(node)) {
         let kept = document.element(member).id().is_some_and(|id| named.contains(id));
@@ -141,7 +141,7 @@ fn release(document: &mut Document, node: NodeId, resources: NodeId, named: &BTr
     }
 }
 
-/// The resources inside of a resource.
+/// Returns the direct members of a group, clone or bundle.
 fn members(element: Element<'_>) -> Vec<NodeId> {
     let is_member = |child: &Element<'_>| matches!(child.name(), "primitive" | "group");
     match element.name() {
@@ -152,7 +152,7 @@ fn members(element: Element<'_>) -> Vec<NodeId> {
     }
 }
 
-/// Children that got a new parent, and that.
+/// Maps the ID of each resource that got a new parent to the ID of that parent.
 pub(crate) type Adopted = BTreeMap<String, String>;
 
 fn put(cib: &mut Cib, statement: &Statement, nodes: &mut Nodes) -> Result<Adopted, Diagnostic> {
@@ -174,7 +174,7 @@ fn put(cib: &mut Cib, statement: &Statement, nodes: &mut Nodes) -> Result<Adopte
     }
 }
 
-/// Nodes by their unames, which no index of the document has.
+/// Index of nodes by `uname`. The document has no such index.
 pub(crate) struct Nodes {
     by_uname: BTreeMap<String, NodeId>,
 }
@@ -202,7 +202,7 @@ impl Nodes {
         }
     }
 
-    /// The element that stands for the statement's object now.
+    /// Returns the existing element of the statement's object.
     pub(crate) fn existing<'c>(&self, cib: &'c Cib, statement: &Statement) -> Option<Element<'c>> {
         let id = statement.id()?;
         let document = cib.document();
@@ -238,11 +238,11 @@ fn object(cib: &mut Cib, statement: &Statement, nodes: &mut Nodes) -> Adopted {
     let node = replace(document, old, section, &draft);
     nodes.learn(document.element(node));
     let adopted = adopt(document, node, section, &draft);
-    // Who only gets another member may well have constraints on its members.
+    // Report adoptions only for a new parent. An existing one may have deliberate constraints on its members.
     if old.is_some() { Adopted::new() } else { adopted }
 }
 
-/// Make an element in the place of an old one, or at the end of its section.
+/// Creates an element in place of `old`, or else at the end of its section.
 pub(crate) fn replace(
     document: &mut Document,
     old: Option<NodeId>,
@@ -256,7 +256,7 @@ pub(crate) fn replace(
     node
 }
 
-/// Move the members into their new parent.
+/// Moves the members into their new parent. Returns those that were top-level resources.
 fn adopt(document: &mut Document, node: NodeId, section: NodeId, draft: &Draft) -> Adopted {
     let mut adopted = Adopted::new();
     let own = draft.given_id().unwrap_or("").to_string();
@@ -267,28 +267,27 @@ fn adopt(document: &mut Document, node: NodeId, section: NodeId, draft: &Draft) 
             adopted.insert(id.to_string(), own.clone());
         }
         let member = member.node();
-        // Comments stand before all of them.
+        // The comments come before all members.
         document.move_to(member, node, draft.comments.len() + position);
     }
     adopted
 }
 
-/// The resource of a name; nodes may have the same.
+/// Finds a resource by ID, skipping any node with the same ID.
 pub(crate) fn resource<'d>(document: &'d Document, id: &str) -> Option<Element<'d>> {
     document.all_by_id(id).into_iter().find(|found| is_resource(*found))
 }
 
-/// Whether an element is a resource.
 pub(crate) fn is_resource(element: Element<'_>) -> bool {
     matches!(element.name(), "primitive" | "group" | "clone" | "master" | "bundle")
 }
 
-/// Whether a schema still has what Pacemaker 3 took away.
+/// Whether the CIB's schema still has the elements that Pacemaker 3 removed.
 pub(crate) fn is_old_schema(cib: &Cib) -> bool {
     schema_version(cib).is_some_and(|version| version < (4, 0))
 }
 
-/// Whether the schema has the roles' names of today.
+/// Whether the CIB's schema has the roles `Promoted` and `Unpromoted`.
 fn knows_promoted(cib: &Cib) -> bool {
     schema_version(cib).is_none_or(|version| version >= (3, 7))
 }
@@ -299,7 +298,7 @@ fn schema_version(cib: &Cib) -> Option<(u32, u32)> {
     Some((major.parse().ok()?, minor.parse().ok()?))
 }
 
-/// Where the schema has no `master` and no `acl_user` any more, what stands for them today.
+/// Adapts a draft to the CIB's schema: ACL permissions, role names, and the replacements of `master` and `acl_user`.
 fn modernise(cib: &Cib, draft: &mut Draft) {
     if has_old_rights(cib) && draft.name == "acl_role" {
         old_rights(draft);
@@ -340,12 +339,12 @@ fn modernise(cib: &Cib, draft: &mut Draft) {
     }
 }
 
-/// Whether a schema is of the time when rights were elements of their own.
+/// Whether the CIB has a 1.x schema, in which each kind of ACL permission is a separate element.
 pub(crate) fn has_old_rights(cib: &Cib) -> bool {
     cib.root().attribute("validate-with").is_some_and(|name| name.starts_with("pacemaker-1."))
 }
 
-/// The rights of a role as such a schema has them.
+/// Converts the permissions of an ACL role to the form of the 1.x schemas.
 pub(crate) fn old_rights(draft: &mut Draft) {
     for right in draft.children.iter_mut().filter(|child| child.name == "acl_permission") {
         let Some(at) = right.attributes.iter().position(|(name, _)| name == "kind") else { continue };
@@ -361,7 +360,7 @@ pub(crate) fn old_rights(draft: &mut Draft) {
     }
 }
 
-/// Cluster options of old get the names that an upgrade of the configuration gives them.
+/// Renames deprecated cluster options, as a schema upgrade does.
 fn with_names_of_today(statements: &[Statement]) -> Vec<Statement> {
     let mut statements = statements.to_vec();
     for statement in statements.iter_mut().filter(|statement| statement.word.word == "property") {
@@ -370,16 +369,16 @@ fn with_names_of_today(statements: &[Statement]) -> Vec<Statement> {
     statements
 }
 
-/// Meta attributes that the cluster still reads under an old name, each with its name of today.
+/// Deprecated meta attributes that the cluster still reads, each with its current name.
 const OLD_META_NAMES: [(&str, &str); 2] =
     [("master-max", "promoted-max"), ("master-node-max", "promoted-node-max")];
 
-/// What a meta attribute of old is called today.
+/// Returns the current name of a deprecated meta attribute.
 pub fn renamed_meta(old: &str) -> Option<&'static str> {
     OLD_META_NAMES.iter().find(|(name, _)| *name == old).map(|(_, today)| *today)
 }
 
-/// The pairs of a set get their names of today. Where both are given, today's counts.
+/// Gives the pairs of a set their current names. If the set has both names, the current one wins.
 fn rename(set: &mut Draft, today: impl Fn(&str) -> Option<&'static str>) {
     let given: BTreeSet<String> =
         set.children.iter().filter_map(|pair| pair.get("name")).map(str::to_owned).collect();
@@ -393,7 +392,7 @@ fn rename(set: &mut Draft, today: impl Fn(&str) -> Option<&'static str>) {
     });
 }
 
-/// The names of roles that Pacemaker 2.1 brought.
+/// Replaces `Master` and `Slave` with the role names of Pacemaker 2.1.
 fn roles(draft: &mut Draft) {
     let target_role = draft.name == "nvpair" && draft.get("name") == Some("target-role");
     for (name, value) in &mut draft.attributes {

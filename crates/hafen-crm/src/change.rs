@@ -1,4 +1,4 @@
-//! Renaming objects, with all that refers to them, and the members of groups.
+//! Renames objects together with all references to them, and changes the members of groups.
 
 use std::fmt;
 
@@ -6,7 +6,7 @@ use hafen_cib::{Cib, Element, NodeId};
 
 use crate::apply::section_of;
 
-/// Attributes that name an object, by the element that has them.
+/// Attributes that refer to an object, as (element name, attribute name).
 pub(crate) const NAMING: [(&str, &str); 12] = [
     ("rsc_location", "rsc"),
     ("rsc_colocation", "rsc"),
@@ -22,29 +22,23 @@ pub(crate) const NAMING: [(&str, &str); 12] = [
     ("fencing-level", "target"),
 ];
 
-/// Why an object cannot be changed so.
+/// Error of a change to an object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ChangeError {
-    /// There is no object of that id.
+    /// No object has this ID.
     Unknown(String),
-    /// Another object has that id already.
+    /// Another object already has this ID.
     Taken(String),
-    /// It is used by these, and would have to be taken from them first.
+    /// The object is in use, and must first be removed from its users.
     Used {
-        /// The object.
         id: String,
-        /// What uses it.
+        /// The objects that use it.
         by: Vec<String>,
     },
-    /// It is no group.
+    /// The object is not a group.
     NoGroup(String),
-    /// It is no member of the group.
-    NoMember {
-        /// The group.
-        group: String,
-        /// The resource.
-        id: String,
-    },
+    /// The resource is not a member of the group.
+    NoMember { group: String, id: String },
 }
 
 impl fmt::Display for ChangeError {
@@ -59,29 +53,28 @@ impl fmt::Display for ChangeError {
     }
 }
 
-/// The object with an id.
+/// Finds an object by ID, or else a node by `uname`.
 pub(crate) fn object<'c>(cib: &'c Cib, id: &str) -> Result<Element<'c>, ChangeError> {
     let is_object = |element: &Element<'_>| section_of(element.name()).is_some() || element.name() == "node";
     let found = cib.document().all_by_id(id).into_iter().find(is_object);
     found.or_else(|| node(cib, id)).ok_or_else(|| ChangeError::Unknown(id.to_string()))
 }
 
-/// A node has a name beside its id.
 fn node<'c>(cib: &'c Cib, uname: &str) -> Option<Element<'c>> {
     cib.nodes()?.children().find(|node| node.attribute("uname") == Some(uname))
 }
 
-/// The devices of a fencing level.
+/// Returns the devices of a fencing level, or `None` for any other element.
 pub(crate) fn devices(level: Element<'_>) -> Option<impl Iterator<Item = &str>> {
     let devices = level.attribute("devices").filter(|_| level.name() == "fencing-level")?;
     Some(devices.split(',').map(str::trim))
 }
 
-/// Gives an object another id, and names it so wherever it is named.
+/// Changes an object's ID and all references to it.
 ///
 /// # Errors
 ///
-/// It is not there, or the id is taken.
+/// The object does not exist or is a node, or the new ID is taken.
 pub fn rename(cib: &mut Cib, old: &str, new: &str) -> Result<(), ChangeError> {
     let found = object(cib, old)?;
     if found.name() == "node" {
@@ -114,22 +107,19 @@ pub fn rename(cib: &mut Cib, old: &str, new: &str) -> Result<(), ChangeError> {
     Ok(())
 }
 
-/// Where a new member goes in a group.
+/// Position of a new member in a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Place<'p> {
-    /// Behind all others.
     Last,
-    /// Before this member.
     Before(&'p str),
-    /// Behind this member.
     After(&'p str),
 }
 
-/// Puts a primitive into a group, from wherever it is.
+/// Moves a top-level primitive into a group.
 ///
 /// # Errors
 ///
-/// One of them is not there, or not what it has to be.
+/// An object does not exist or is of the wrong kind, the primitive already has a parent, or `place` names no member.
 pub fn add_to_group(cib: &mut Cib, group: &str, id: &str, place: Place<'_>) -> Result<(), ChangeError> {
     let parent = group_node(cib, group)?;
     let member = object(cib, id)?;
@@ -161,11 +151,11 @@ pub fn add_to_group(cib: &mut Cib, group: &str, id: &str, place: Place<'_>) -> R
     Ok(())
 }
 
-/// Takes a member out of a group; it stays a resource of its own.
+/// Moves a member out of a group, and makes it a top-level resource.
 ///
 /// # Errors
 ///
-/// One of them is not there; or it is the group's only member.
+/// The group or the member does not exist, or it is the group's only member.
 pub fn remove_from_group(cib: &mut Cib, group: &str, id: &str) -> Result<(), ChangeError> {
     let parent = group_node(cib, group)?;
     let members = || cib.document().element(parent).children().filter(|child| child.name() == "primitive");

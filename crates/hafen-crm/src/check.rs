@@ -1,4 +1,4 @@
-//! What one statement cannot know: whether what it refers to exists.
+//! Checks that need more than one statement, such as whether a referenced object exists.
 
 use std::collections::BTreeMap;
 
@@ -9,13 +9,13 @@ use crate::diagnostic::{DIAGNOSTICS_MAXIMUM, Diagnostic};
 use crate::draft::MEMBER;
 use crate::statement::{Kind, Reference, Statement};
 
-/// Tags of objects by name, as they will be after the statements.
+/// Element names by object ID, as they will be after the statements are applied.
 struct Known<'k> {
     tags: BTreeMap<&'k str, &'k str>,
     cib: &'k Cib,
 }
 
-/// Hold the statements against the CIB that they will be applied to.
+/// Validates the statements against the CIB that they will be applied to.
 pub(crate) fn check(cib: &Cib, statements: &[Statement]) -> Result<(), Vec<Diagnostic>> {
     let mut problems = Vec::new();
     let nodes = Nodes::of(cib);
@@ -36,7 +36,7 @@ pub(crate) fn check(cib: &Cib, statements: &[Statement]) -> Result<(), Vec<Diagn
         same_kind(cib, &nodes, statement, &mut problems);
         old_forms(cib, statement, &mut problems);
         for reference in &statement.references {
-            // A device may come after the order of fencing: a warning is enough.
+            // A device may be defined after the fencing topology, so a missing one is not an error here.
             let is_device = statement.draft.name == "fencing-topology";
             if !is_device || known.tags.contains_key(reference.id.as_str()) {
                 known.reference(reference, &mut problems);
@@ -57,7 +57,7 @@ pub(crate) fn check(cib: &Cib, statements: &[Statement]) -> Result<(), Vec<Diagn
     if problems.is_empty() { Ok(()) } else { Err(problems) }
 }
 
-/// An object keeps its kind; a clone and its old form are the same.
+/// Checks that an object keeps its kind, and that a new object's ID is free. A deprecated form and its replacement are one kind.
 fn same_kind(cib: &Cib, nodes: &Nodes, statement: &Statement, problems: &mut Vec<Diagnostic>) {
     let tag = statement.draft.name.as_str();
     if matches!(tag, "op" | "node" | "cluster_property_set" | "meta_attributes" | "fencing-topology") {
@@ -82,7 +82,7 @@ fn same_kind(cib: &Cib, nodes: &Nodes, statement: &Statement, problems: &mut Vec
     }
 }
 
-/// What the schema took away and has no other form for.
+/// Rejects deprecated forms that have no equivalent in the CIB's schema.
 fn old_forms(cib: &Cib, statement: &Statement, problems: &mut Vec<Diagnostic>) {
     let draft = &statement.draft;
     let rights = draft.name == "acl_user" && draft.children.iter().any(|child| child.name != "role_ref");
@@ -93,7 +93,7 @@ fn old_forms(cib: &Cib, statement: &Statement, problems: &mut Vec<Diagnostic>) {
     }
 }
 
-/// The word of the language for a tag.
+/// Returns the crm keyword for an element name.
 pub(crate) fn word_of(tag: &str) -> &str {
     match tag {
         "template" => "rsc_template",
@@ -109,7 +109,7 @@ pub(crate) fn word_of(tag: &str) -> &str {
     }
 }
 
-/// What is said where a statement names a resource that there is not.
+/// Returns the error message for a reference to a missing resource.
 #[must_use]
 pub fn no_resource(id: &str) -> String {
     format!("there is no resource `{id}`")
@@ -127,7 +127,7 @@ impl Known<'_> {
             ),
             Kind::Template => (|tag| tag == "template", "template"),
             Kind::Role => (|tag| tag == "acl_role", "role"),
-            // Lists are ids deep in objects, and may be made by the same text: those are looked up when applied.
+            // List IDs are nested in objects and may be created by the same text. They are resolved when it is applied.
             Kind::List => return,
         };
         if tag.is_some_and(fits) || problems.len() >= DIAGNOSTICS_MAXIMUM {
@@ -142,7 +142,7 @@ impl Known<'_> {
         problems.push(Diagnostic::new(reference.span, message).near(&reference.id, near));
     }
 
-    /// Whether a resource can stand in another.
+    /// Checks that the resource `id` can be a member of `own`.
     fn member(
         &self,
         id: &str,

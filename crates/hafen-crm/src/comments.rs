@@ -1,32 +1,31 @@
-//! Comments: those before a statement belong to its object, and stand in its element.
+//! Comments in crm text. Those before a statement belong to its object, and are stored in its element.
 
 use hafen_cib::{Cib, Document, Element, NodeId};
 
-/// What begins a comment of the language.
 const MARK: char = '#';
 /// Sections whose sets of options are changed value by value.
 const SECTIONS_OF_SETS: [&str; 3] = ["crm_config", "rsc_defaults", "op_defaults"];
-/// A section that is one object of the language.
+/// The section that is a single object in the crm language.
 const FENCING: &str = "fencing-topology";
 
-/// A comment of a text. One that goes on over several lines becomes one line, as with crmsh.
+/// Joins a comment with continuation lines into one line, as crmsh does.
 pub(crate) fn joined(text: &str) -> String {
     let parts = text.lines().map(|line| line.trim_end().trim_end_matches('\\').trim());
     parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
-/// A comment of XML as the language has it.
+/// Converts a line of an XML comment to a crm comment.
 fn marked(line: &str) -> String {
     let line = line.trim();
     if line.starts_with(MARK) { line.to_string() } else { format!("{MARK} {line}") }
 }
 
-/// The comments that stand directly in an element, as the language writes them.
+/// Returns the comments directly inside an element, in crm syntax.
 pub(crate) fn of(element: Element<'_>) -> Vec<String> {
     element.comments().flat_map(|text| dashes(text).lines().map(marked).collect::<Vec<_>>()).collect()
 }
 
-/// XML has no two dashes in a comment; there they stand apart.
+/// Restores `--`, which is stored as `- -` because an XML comment cannot contain it.
 fn dashes(text: &str) -> String {
     let mut text = text.to_string();
     while text.contains("- -") {
@@ -35,21 +34,21 @@ fn dashes(text: &str) -> String {
     text
 }
 
-/// Gives an element these comments in place of those that it has.
+/// Replaces the comments of an element.
 pub(crate) fn put(document: &mut Document, node: NodeId, comments: &[String]) {
     if of(document.element(node)) != comments {
         document.set_comments(node, comments);
     }
 }
 
-/// What is changed value by value, and so has comments that no change of an object brings along.
+/// Returns the elements that are merged value by value. That merge does not carry their comments along.
 fn holders(cib: &Cib) -> Vec<Element<'_>> {
     let sets = SECTIONS_OF_SETS.iter().filter_map(|section| cib.section(section));
     sets.flat_map(Element::children).chain(cib.section(FENCING)).collect()
 }
 
-/// Brings the comments of options and of the fencing topology from `ours` to `theirs`, where they are others than in `base`.
-/// [`hafen_cib::merge::merge`] brings those of all other objects.
+/// Copies the comments of option sets and the fencing topology from `ours` to `theirs` if they differ from `base`.
+/// [`hafen_cib::merge::merge`] handles the comments of all other objects.
 pub fn merge_comments(base: &Cib, ours: &Cib, theirs: &mut Cib) {
     let is_one = |one: Element<'_>, other: Element<'_>| one.name() == other.name() && one.id() == other.id();
     for holder in holders(ours) {
@@ -65,7 +64,7 @@ pub fn merge_comments(base: &Cib, ours: &Cib, theirs: &mut Cib) {
     }
 }
 
-/// The line of the first comment that stands before no statement: it belongs to no object, and is not kept.
+/// Returns the line number of the first comment after the last statement. Such a comment belongs to no object and is not kept.
 #[must_use]
 pub fn loose_comment(text: &str) -> Option<usize> {
     let end = crate::text::lines(text, &mut Vec::new()).last().map_or(0, |line| line.span.end);

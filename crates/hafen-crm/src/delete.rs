@@ -1,11 +1,11 @@
-//! Taking objects away, with what is nothing without them.
+//! Deletes objects, and the objects that cannot exist without them.
 
 use hafen_cib::{Cib, Document, Element, NodeId};
 
 use crate::apply::section_of;
 use crate::change::{ChangeError, NAMING, devices, object};
 
-/// What is nothing without a child of this name.
+/// Elements that are deleted once they have no child with one of these names.
 const EMPTY_WITHOUT: [(&str, &[&str]); 7] = [
     ("group", &["primitive"]),
     ("clone", &["primitive", "group"]),
@@ -17,21 +17,21 @@ const EMPTY_WITHOUT: [(&str, &[&str]); 7] = [
 ];
 const CONSTRAINTS: [&str; 4] = ["rsc_location", "rsc_colocation", "rsc_order", "rsc_ticket"];
 
-/// What became of others when objects were taken away.
+/// Side effects of a deletion on other objects.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Deleted {
-    /// Objects that went because they are nothing without them.
+    /// Objects that were also deleted, because they cannot exist without the deleted ones.
     pub gone: Vec<String>,
-    /// Constraints on a group or a clone, each with the first member that they are on now.
+    /// Constraints that moved from a group or clone to its first member, as (constraint, member).
     pub moved: Vec<(String, String)>,
 }
 
-/// Takes objects away, with what is nothing without them: constraints on them, groups and clones of nothing else. What a group or
-/// a clone holds stays, and constraints on it go to its first member.
+/// Deletes objects, the constraints on them, and groups and clones that become empty. The members of a deleted group or clone
+/// stay, and its constraints move to its first member.
 ///
 /// # Errors
 ///
-/// An object is not there; or it is a template that a primitive uses, or a role that a user has. Nothing is changed then.
+/// An object does not exist, or it is a template or ACL role that is in use. The CIB is then unchanged.
 pub fn delete(cib: &mut Cib, ids: &[String]) -> Result<Deleted, ChangeError> {
     let mut changed = cib.clone();
     let mut going: Vec<(String, NodeId)> = Vec::new();
@@ -43,12 +43,12 @@ pub fn delete(cib: &mut Cib, ids: &[String]) -> Result<Deleted, ChangeError> {
                 return Err(ChangeError::Used { id: id.clone(), by });
             }
         }
-        // A clone of a group's members is none.
+        // A clone cannot hold the group's members directly, so it is deleted with the group.
         let clone = found.parent().filter(|parent| found.name() == "group" && is_clone(*parent));
         going.extend(clone.and_then(|clone| Some((clone.id()?.to_string(), clone.node()))));
         going.push((id.clone(), found.node()));
     }
-    // From the outside in, whatever the order of the words.
+    // Delete from the outside in, whatever the order of the arguments.
     going.sort_by_key(|(_, node)| match changed.document().element(*node) {
         element if is_clone(element) => 0,
         element if element.name() == "group" => 1,
@@ -72,8 +72,8 @@ fn is_clone(element: Element<'_>) -> bool {
     matches!(element.name(), "clone" | "master")
 }
 
-/// Constraints on a group or a clone are on its first member from now on. One that binds that member already to itself is left, and
-/// goes with the object.
+/// Moves the constraints on a group or clone to its first member. A constraint that already names this member is not moved, since
+/// it would bind the member to itself. Its reference is deleted with the object.
 fn pass_on(cib: &mut Cib, id: &str, node: NodeId, moved: &mut Vec<(String, String)>) {
     let holder = cib.document().element(node);
     if !is_clone(holder) && holder.name() != "group" {
@@ -110,12 +110,12 @@ fn pass_on(cib: &mut Cib, id: &str, node: NodeId, moved: &mut Vec<(String, Strin
     }
 }
 
-/// Whether an element still hangs on the root.
+/// Whether an element is still attached to the document.
 fn is_there(cib: &Cib, node: NodeId) -> bool {
     cib.root().descendants().any(|element| element.node() == node)
 }
 
-/// Which objects use a template or a role, beside those that go too.
+/// Returns the objects that use a template or ACL role, except those in `going`.
 fn users(cib: &Cib, id: &str, going: &[String]) -> Vec<String> {
     let uses = |element: &Element<'_>| {
         element.attribute("template") == Some(id) || element.name() == "role" && element.id() == Some(id)
@@ -136,7 +136,7 @@ fn forget(cib: &mut Cib, id: &str, node: NodeId, gone: &mut Vec<String>) {
         .filter(|inner| inner.node() != node && section_of(inner.name()) == Some("resources"))
         .filter_map(|inner| Some((inner.id()?.to_string(), inner.node())))
         .collect();
-    // What a group or a clone holds stays, in its place.
+    // The members of a group or clone stay, at its position.
     let holds = matches!(cib.document().element(node).name(), "group" | "clone" | "master");
     if holds {
         let document = cib.document_mut();
@@ -172,7 +172,7 @@ fn place(document: &Document, node: NodeId) -> (NodeId, usize) {
     (element.parent().map_or(node, Element::node), element.position())
 }
 
-/// An element that names an object, other than by its own id.
+/// Finds an element that refers to the object `id`.
 fn user_of(cib: &Cib, id: &str) -> Option<NodeId> {
     let names = |element: &Element<'_>| {
         NAMING
@@ -198,7 +198,7 @@ fn drop_user(cib: &mut Cib, user: NodeId, id: &str, gone: &mut Vec<String>) {
     prune(cib, parent, gone);
 }
 
-/// Takes away what has become nothing.
+/// Removes the element `at` and its ancestors for as long as they are empty.
 fn prune(cib: &mut Cib, mut at: Option<NodeId>, gone: &mut Vec<String>) {
     while let Some(node) = at {
         let element = cib.document().element(node);
@@ -222,7 +222,7 @@ fn prune(cib: &mut Cib, mut at: Option<NodeId>, gone: &mut Vec<String>) {
         at = element.parent().map(Element::node);
         let id = element.id().map(str::to_string);
         cib.document_mut().remove(node);
-        // What named it is nothing either.
+        // Also remove the references to it.
         for id in id.into_iter() {
             while let Some(user) = user_of(cib, &id) {
                 drop_user(cib, user, &id, gone);

@@ -1,27 +1,25 @@
-//! Mistakes, told so that one can mend them.
+//! Errors in crm text, with positions and hints.
 
 use std::fmt::Write as _;
 
 use crate::text::Span;
 
-/// A mistake in a text.
+/// An error in a text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Diagnostic {
-    /// Where it is.
     pub span: Span,
-    /// What is wrong.
     pub message: String,
-    /// What was expected there.
+    /// The words that were expected at this position.
     pub expected: Vec<String>,
-    /// The nearest known word.
+    /// The most similar known word.
     pub suggestion: Option<String>,
 }
 
-/// No more mistakes of one text are told.
+/// Limit of the errors reported for one text.
 pub const DIAGNOSTICS_MAXIMUM: usize = 100;
-/// More than that of a line is not shown.
+/// Limit of the characters shown of a source line.
 const SHOWN_CHARACTERS: usize = 120;
-/// No more expected words are listed.
+/// Limit of the expected words listed.
 const EXPECTED_SHOWN: usize = 12;
 
 impl Diagnostic {
@@ -34,13 +32,13 @@ impl Diagnostic {
         self
     }
 
-    /// Suggest the nearest of the words that are near enough.
+    /// Suggests the most similar known word, if one is similar enough.
     pub(crate) fn near<'w>(mut self, word: &str, known: impl IntoIterator<Item = &'w str>) -> Diagnostic {
         self.suggestion = nearest(word, known).map(str::to_string);
         self
     }
 
-    /// Line and column, from 1; the column counts characters.
+    /// Returns the line and column, both from 1. The column counts characters.
     #[must_use]
     pub fn place(&self, text: &str) -> (usize, usize) {
         let before = text.get(..self.span.start).unwrap_or(text);
@@ -49,7 +47,7 @@ impl Diagnostic {
         (line, before.get(start..).unwrap_or("").chars().count() + 1)
     }
 
-    /// The mistake with its place, its line and a mark under the words.
+    /// Formats the error with its position, the source line, and a mark under the offending words.
     #[must_use]
     pub fn render(&self, source_name: &str, text: &str) -> String {
         let (line, column) = self.place(text);
@@ -59,7 +57,7 @@ impl Diagnostic {
         let whole = whole.trim_end();
         let marked = text.get(self.span.start..self.span.end).unwrap_or("");
         let width = marked.lines().next().unwrap_or("").chars().count().max(1);
-        // A long line is shown around the mark.
+        // Of a long line, show only the part around the mark.
         let skip = column.saturating_sub(SHOWN_CHARACTERS / 2);
         let shown: String = whole
             .chars()
@@ -83,7 +81,7 @@ impl Diagnostic {
     }
 }
 
-/// A text that is not UTF-8, with the place of the first wrong byte.
+/// Returns an error message with the position of the first invalid byte, or `None` if `bytes` is valid UTF-8.
 #[must_use]
 pub fn wrong_encoding(source_name: &str, bytes: &[u8]) -> Option<String> {
     let error = std::str::from_utf8(bytes).err()?;
@@ -101,7 +99,7 @@ pub fn wrong_encoding(source_name: &str, bytes: &[u8]) -> Option<String> {
     ))
 }
 
-/// The nearest of some words, if it is near enough to be a slip of the keyboard.
+/// Returns the known word most similar to `word`, if the difference is small enough to be a typo.
 pub fn nearest<'w>(word: &str, known: impl IntoIterator<Item = &'w str>) -> Option<&'w str> {
     if word.len() > 64 {
         return None;
@@ -120,7 +118,7 @@ pub fn nearest<'w>(word: &str, known: impl IntoIterator<Item = &'w str>) -> Opti
         .map(|(_, known)| known)
 }
 
-/// How many letters must be put in, taken away, changed or swapped with their neighbour.
+/// Returns the edit distance: the number of insertions, deletions, substitutions and swaps of adjacent characters.
 fn distance(one: &str, other: &str) -> usize {
     let one: Vec<char> = one.chars().collect();
     let other: Vec<char> = other.chars().collect();

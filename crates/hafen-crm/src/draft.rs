@@ -1,4 +1,4 @@
-//! An element that a statement makes, before it has its place and its ids in a CIB.
+//! The XML element that a statement describes, before it gets its position and IDs in a CIB.
 
 use std::collections::BTreeMap;
 
@@ -6,36 +6,33 @@ use hafen_cib::{Document, Element, NodeId};
 
 use crate::text::Span;
 
-/// Where an element's id comes from.
+/// Source of an element's ID.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum Id {
-    /// It has none.
+    /// The element has no ID.
     #[default]
     None,
-    /// The text gives it.
+    /// The ID is given in the text.
     Given(String),
-    /// It is made of the id above and these words, and made unique.
+    /// The ID is generated from the nearest ancestor's ID and this suffix, and made unique.
     Made(String),
 }
 
-/// An element without a place.
+/// An element that is not yet part of a CIB.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Draft {
-    /// The tag; [`MEMBER`] stands for an object that moves here.
+    /// The element name. [`MEMBER`] marks a separate object that is to be moved here.
     pub name: String,
-    /// Its id.
     pub id: Id,
-    /// The other attributes in their order.
+    /// All attributes except the ID, in order.
     pub attributes: Vec<(String, String)>,
-    /// The comments that stand before it in the text; in a CIB they are inside, first.
+    /// The comments before the statement. In a CIB they become the element's first children.
     pub comments: Vec<String>,
-    /// What is inside.
     pub children: Vec<Draft>,
-    /// Where the text says it.
     pub span: Span,
 }
 
-/// The tag of a draft that stands for an object of its own, such as a primitive in a group.
+/// Name of a placeholder draft for a separate object, such as a primitive in a group.
 pub const MEMBER: &str = "#member";
 
 impl Draft {
@@ -43,7 +40,7 @@ impl Draft {
         Draft { name: name.to_string(), id, span, ..Draft::default() }
     }
 
-    /// The object that stands in a group, clone or bundle.
+    /// Creates the placeholder for a member of a group, clone or bundle.
     pub(crate) fn member(id: &str, span: Span) -> Draft {
         Draft::new(MEMBER, Id::Given(id.to_string()), span)
     }
@@ -61,13 +58,11 @@ impl Draft {
         self
     }
 
-    /// The value of an attribute.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&str> {
         self.attributes.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }
 
-    /// The id that the text gives.
     #[must_use]
     pub fn given_id(&self) -> Option<&str> {
         match &self.id {
@@ -76,7 +71,7 @@ impl Draft {
         }
     }
 
-    /// A finished element as a draft: every id of it is given.
+    /// Converts an XML element to a draft. All its IDs become `Id::Given`.
     pub(crate) fn of_element(element: Element<'_>, span: Span) -> Draft {
         let mut open = vec![(element, Draft::bare(element, span), element.children())];
         while let Some((_, _, children)) = open.last_mut() {
@@ -102,16 +97,17 @@ impl Draft {
         draft
     }
 
-    /// Make the element with all below it, last in `parent`; members are left out. `above` is the nearest id above.
+    /// Appends the element and its descendants, except members, to `parent`. `above` is the ID of the nearest ancestor that has
+    /// one.
     pub(crate) fn build(&self, builder: &mut Builder<'_>, parent: NodeId, above: &str) -> NodeId {
         let node = builder.document.append_element(parent, &self.name);
         self.fill(builder, node, above);
         node
     }
 
-    /// Give an empty element what the draft says.
+    /// Fills an empty element from the draft.
     ///
-    /// Drafts are a few levels deep: the language cannot nest deeper, and `xml` is held to the limits of the parser of XML.
+    /// The recursion is bounded: the language nests only a few levels, and the XML parser limits the depth of `xml` statements.
     pub(crate) fn fill(&self, builder: &mut Builder<'_>, node: NodeId, above: &str) {
         let mut own = above.to_string();
         if let Id::Given(id) = &self.id {
@@ -126,7 +122,7 @@ impl Draft {
             builder.document.set_attribute(node, "id", &own);
         }
         if let ("node", Some(uname)) = (self.name.as_str(), self.get("uname")) {
-            // What is inside of a node is named for people.
+            // IDs inside a node are based on its `uname`, which is more readable than its ID.
             own = uname.to_string();
         }
         for comment in &self.comments {
@@ -138,10 +134,11 @@ impl Draft {
     }
 }
 
-/// Makes elements. While it does, no id goes away: where numbers were taken, the next is not looked for from the start.
+/// Creates elements with unique IDs. No ID is removed while it exists, so the search for a free number continues where it
+/// stopped.
 pub(crate) struct Builder<'d> {
     pub(crate) document: &'d mut Document,
-    /// The next number to try behind a taken id.
+    /// For each ID that is taken, the next numeric suffix to try.
     numbers: BTreeMap<String, usize>,
 }
 
@@ -157,7 +154,7 @@ impl<'d> Builder<'d> {
             ("", words) => words.to_string(),
             (above, words) => format!("{above}-{words}"),
         };
-        // An id is a name: what cannot be in one is left out.
+        // An ID must be an XML name, so replace invalid characters with `_`.
         let base: String = base
             .chars()
             .map(|char| if char.is_alphanumeric() || "-_.#".contains(char) { char } else { '_' })

@@ -7,7 +7,7 @@ use hafen_cib::metadata::AgentMetadata;
 
 use crate::{Catalogue, Diagnostic, Filter, Mode, apply, complete, parse, show, show_xml, wrong_encoding};
 
-/// What is configured already where a text is applied.
+/// The existing configuration that the input is applied to.
 const BEFORE: &str = "node n1 attributes a=b\nnode 7: n2\nprimitive p1 Dummy params x=y op monitor interval=10s\n\
     primitive p2 Dummy meta priority=1\nprimitive p3 Dummy\ngroup g1 p2\nclone c1 g1\nlocation l1 p1 100: n1\n\
     property stonith-enabled=false\nfencing_topology n1: p3\nrole r1 read ref:p1\nacl_target joe r1\ntag t1 p1\n";
@@ -24,8 +24,8 @@ impl Catalogue for Nothing {
     }
 }
 
-/// Take a text through everything that reads foreign bytes. Panics if a promise is broken: a mistake has its place in the text;
-/// what cannot be applied changes nothing; what is shown can be read again.
+/// Runs the input through all code that reads untrusted text. Panics unless these properties hold: each error has a position in
+/// the text, a failed `apply` changes nothing, and the output of `show` parses again.
 pub fn run(input: &[u8]) {
     let Ok(text) = std::str::from_utf8(input) else {
         assert!(wrong_encoding("text", input).is_some());
@@ -67,7 +67,7 @@ fn back(cib: &Cib, xml: bool) {
     let shown = show(cib, &Filter::default());
     match parse(&shown) {
         Ok(statements) => drop(apply(&mut Cib::new(), &statements, Mode::Update)),
-        // XML can say what is no configuration.
+        // An `xml` statement can create an invalid configuration.
         Err(problems) => assert!(xml, "{problems:?}\n{shown}"),
     }
 }

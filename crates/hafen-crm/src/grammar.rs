@@ -1,15 +1,13 @@
-//! The words of the language, with the help on each: one table.
+//! The keywords of the crm language, and the help text of each statement.
 
-/// A statement.
+/// A kind of statement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Word {
-    /// The word that begins it.
+    /// The keyword that begins the statement.
     pub word: &'static str,
-    /// How it is written.
     pub usage: &'static str,
-    /// What it is for.
     pub help: &'static str,
-    /// The words that begin a part of it.
+    /// The keywords that begin a section of the statement.
     pub sections: &'static [&'static str],
 }
 
@@ -146,7 +144,7 @@ pub const WORDS: &[Word] = &[
     word("xml", "xml <ELEMENT .../>", "an element as XML", &[]),
 ];
 
-/// The statement that a word begins.
+/// Looks up a statement by its keyword.
 #[must_use]
 pub fn find(word: &str) -> Option<&'static Word> {
     WORDS.iter().find(|known| known.word == word)
@@ -181,26 +179,26 @@ pub const OPERATIONS: &[&str] = &[
 /// The roles of a resource.
 pub const ROLES: &[&str] = &["Started", "Stopped", "Promoted", "Unpromoted", "Master", "Slave"];
 
-/// One of these words, in whatever case it was typed.
+/// Returns the entry of `words` that equals `text`, ignoring case.
 pub fn in_any_case(words: &[&'static str], text: &str) -> Option<&'static str> {
     words.iter().copied().find(|word| word.eq_ignore_ascii_case(text))
 }
 
 /// The actions that can be ordered.
 pub const ACTIONS: &[&str] = &["start", "promote", "demote", "stop"];
-/// The kinds of an order.
+/// The kinds of an ordering constraint.
 pub const KINDS: &[&str] = &["Mandatory", "Optional", "Serialize"];
-/// When a resource's state is looked for on a host.
+/// Values of `resource-discovery`.
 pub const DISCOVERY: &[&str] = &["always", "never", "exclusive"];
-/// What happens to resources when their ticket goes.
+/// Values of a ticket constraint's `loss-policy`.
 pub const LOSS_POLICIES: &[&str] = &["stop", "demote", "fence", "freeze"];
 /// The types of a node.
 pub const NODE_TYPES: &[&str] = &["member", "remote", "ping"];
 /// Comparisons in rules.
 pub const COMPARISONS: &[&str] = &["lt", "gt", "lte", "gte", "eq", "ne"];
-/// What values in rules can be compared as.
+/// Types that a rule can compare values as.
 pub const VALUE_TYPES: &[&str] = &["string", "integer", "number", "version"];
-/// Expressions of dates.
+/// Operators of date expressions.
 pub const DATE_OPERATIONS: &[&str] = &["lt", "gt", "in", "in_range", "spec", "date_spec"];
 /// Parts of a date or a duration.
 pub const DATE_PARTS: &[&str] = &[
@@ -236,11 +234,11 @@ pub const NETWORK_ATTRIBUTES: &[&str] =
 pub const PORT_ATTRIBUTES: &[&str] = &["id", "port", "internal-port", "range"];
 /// Attributes of mapped storage.
 pub const STORAGE_ATTRIBUTES: &[&str] = &["id", "source-dir", "source-dir-root", "target-dir", "options"];
-/// What an alert can be told of.
+/// Kinds of events that an alert can select.
 pub const ALERT_KINDS: &[&str] = &["nodes", "fencing", "resources", "attributes"];
-/// Rights.
+/// Kinds of ACL permissions.
 pub const RIGHTS: &[&str] = &["read", "write", "deny"];
-/// What a right can be to.
+/// Targets of an ACL permission.
 pub const RIGHT_TARGETS: &[&str] = &[
     "xpath:",
     "ref:",

@@ -1,4 +1,4 @@
-//! A configuration as a graph, in the language of graphviz.
+//! Renders a configuration as a Graphviz graph.
 
 use std::fmt::Write;
 
@@ -6,10 +6,10 @@ use hafen_cib::{Cib, Element};
 
 use crate::apply::is_resource;
 
-/// The words of a graph: hosts and resources are its points, groups and clones boxes around them, constraints its lines.
+/// Returns the graph in the DOT language. Hosts and resources are nodes, groups and clones are boxes, and constraints are edges.
 ///
-/// What is ordered has a solid line from the first to the second, what is colocated a dashed one from it to where it goes, and what
-/// prefers or avoids a host a dotted one to the host; each with its id and its score.
+/// An ordering is a solid edge from the first resource to the second. A colocation is a dashed edge from the dependent resource
+/// to its primary. A location is a dotted edge to the host. Each edge is labelled with its ID and score.
 #[must_use]
 pub fn graph(cib: &Cib) -> String {
     let mut graph = Graph { cib, text: String::new() };
@@ -35,22 +35,22 @@ struct Graph<'c> {
     text: String,
 }
 
-/// A text of graphviz.
+/// Quotes a string for Graphviz.
 fn quoted(text: &str) -> String {
     format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n"))
 }
 
-/// Hosts and resources may have the same names.
+/// Returns a host's name in the graph. It has a prefix because a resource may have the same name.
 fn of_host(name: &str) -> String {
     quoted(&format!("host:{name}"))
 }
 
 fn of_group(id: &str) -> String {
-    // Only what begins so has a box.
+    // Graphviz draws a box only around subgraphs whose names begin with `cluster`.
     quoted(&format!("cluster_{id}"))
 }
 
-/// How a line looks.
+/// Kind of constraint, which selects the style of its edge.
 #[derive(Clone, Copy)]
 enum Look {
     Order,
@@ -94,7 +94,8 @@ impl<'c> Graph<'c> {
         self.line(depth, "}");
     }
 
-    /// A point that stands for a resource, and the box around it where it is a group or a clone. A tag stands for its objects.
+    /// Returns the graph node that represents a resource, with the enclosing box if it is a group or clone. For a tag, returns
+    /// those of all its resources.
     fn points(&self, id: &str) -> Vec<(String, Option<String>)> {
         let found = self.cib.document().all_by_id(id);
         if let Some(resource) = found.iter().find(|found| is_resource(**found)) {
@@ -106,7 +107,7 @@ impl<'c> Graph<'c> {
         }
         let tag = found.into_iter().find(|found| found.name() == "tag");
         let objects = tag.into_iter().flat_map(|tag| tag.children_named("obj_ref")).filter_map(Element::id);
-        // A tag in a tag is none.
+        // Ignore nested tags.
         let is_plain = |id: &&str| self.cib.document().all_by_id(id).into_iter().any(is_resource);
         objects.filter(is_plain).flat_map(|id| self.points(id)).collect()
     }
@@ -158,15 +159,15 @@ impl<'c> Graph<'c> {
     fn location(&mut self, constraint: Element<'c>, sets: &[Element<'c>], label: &str) {
         let resources = constraint.attribute("rsc").into_iter();
         let resources: Vec<&str> = resources.chain(sets.iter().flat_map(|set| references(*set))).collect();
-        // Which hosts a rule means, time and attributes decide.
+        // Rules get no edge: the hosts that they match depend on time and attributes.
         let Some(host) = constraint.attribute("node") else { return };
         for resource in resources {
             self.connect(resource, host, label, Look::Location);
         }
     }
 
-    /// Sets: each resource of one comes before (or goes where) each of the next one; within one, one after the other where it is
-    /// sequential. In a colocation the later is where the earlier goes between sets, and the other way within one.
+    /// Draws the edges of resource sets: from each set to the next, and between neighbours in a sequential set. In a colocation,
+    /// each set depends on the next set, but within a set each member depends on the previous one.
     fn sets(&mut self, sets: &[Element<'c>], label: &str, look: Look) {
         for set in sets {
             let members: Vec<&str> = references(*set).collect();
@@ -192,13 +193,13 @@ impl<'c> Graph<'c> {
     }
 }
 
-/// Which resources of a set are bound to those of another one: all, or one end of a sequence.
+/// Returns the members that connect a set to its neighbour: all of them, or one end if the set is sequential.
 fn ends<'c>(set: Element<'c>, look: Look, before: bool) -> Vec<&'c str> {
     let members: Vec<&str> = references(set).collect();
     if set.attribute("sequential") == Some("false") {
         return members;
     }
-    // An order goes from the last of the first set to the first of the second one, a colocation from the first to the last.
+    // An ordering links the first set's last member to the second set's first. A colocation links the first to the last.
     let last = before == matches!(look, Look::Order);
     let end = if last { members.last() } else { members.first() };
     end.copied().into_iter().collect()

@@ -1,8 +1,8 @@
-//! `pure` — the crm language: text to statements with the place of every mistake, statements to a CIB, and a CIB to text.
+//! Pure. The crm language: parses text into statements, applies statements to a CIB, and converts a CIB to text.
 //!
-//! [`parse`] reads a text as a whole and tells all of its mistakes. [`apply`] holds the statements against a CIB and changes it,
-//! or tells what does not fit and changes nothing. [`show`] writes text that makes the same configuration again; what the
-//! language has no words for it writes as `xml`. The words are one table ([`grammar`]), with the help on each.
+//! [`parse`] reads a whole text and reports all errors with their positions. [`apply`] validates the statements against a CIB and
+//! changes it, or reports errors and changes nothing. [`show`] writes text that reproduces the configuration, and falls back to
+//! `xml` where the language has no syntax. [`grammar`] has the table of keywords with their help texts.
 
 mod apply;
 mod change;

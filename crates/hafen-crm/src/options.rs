@@ -1,4 +1,4 @@
-//! Statements that add to what is there: options, monitors, levels of fencing.
+//! Applies the statements that change existing elements: options, monitors and fencing levels.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use crate::diagnostic::Diagnostic;
 use crate::draft::{Builder, Draft, Id};
 use crate::statement::Statement;
 
-/// The id of the set that options go to if the text names none.
+/// Returns the section for a statement keyword, and the ID of the set to use if the text names none.
 fn default_set(word: &str) -> (&'static str, &'static str) {
     match word {
         "property" => ("crm_config", "cib-bootstrap-options"),
@@ -19,18 +19,18 @@ fn default_set(word: &str) -> (&'static str, &'static str) {
     }
 }
 
-/// The set that a statement is about, if there is one already.
+/// Finds the existing set that a statement changes.
 fn target(cib: &Cib, statement: &Statement) -> Option<NodeId> {
     let (section, default) = default_set(statement.word.word);
     let id = statement.id().unwrap_or(default);
     let section = cib.section(section)?;
     let sets = || section.children().filter(|set| set.name() == statement.draft.name);
-    // Without a name, values go to the set of the usual name, or to the first that there is.
+    // Without a set ID, use the set with the default ID, or else the first set.
     let first = || sets().next().filter(|_| statement.name.is_none());
     sets().find(|set| set.id() == Some(id)).or_else(first).map(Element::node)
 }
 
-/// Set options: those of the text are changed, others stay.
+/// Sets the statement's options. Other options stay.
 pub(crate) fn set(cib: &mut Cib, statement: &Statement) {
     let (section, default) = default_set(statement.word.word);
     let id = statement.id().unwrap_or(default);
@@ -124,7 +124,7 @@ fn always_counts(set: Element<'_>) -> bool {
     set.attribute("score").is_none() && set.child("rule").is_none()
 }
 
-/// The sets that statements are about.
+/// Returns the existing sets that the statements change.
 pub(crate) fn targets(cib: &Cib, statements: &[Statement]) -> BTreeSet<NodeId> {
     statements.iter().filter(is_set).filter_map(|statement| target(cib, statement)).collect()
 }
@@ -134,7 +134,7 @@ fn is_set(statement: &&Statement) -> bool {
     matches!(statement.word.word, "property" | "rsc_defaults" | "op_defaults")
 }
 
-/// Give sets the comments of the statements about them. Where the text says all of a set, what it does not say goes.
+/// Gives each set the comments of its statements. With `says_all`, also removes the entries that the statements omit.
 pub(crate) fn finish(cib: &mut Cib, statements: &[Statement], says_all: bool) {
     let mut sets: BTreeMap<NodeId, Vec<&Statement>> = BTreeMap::new();
     for statement in statements.iter().filter(is_set) {
@@ -166,7 +166,7 @@ pub(crate) fn finish(cib: &mut Cib, statements: &[Statement], says_all: bool) {
     }
 }
 
-/// Put sets that are written as XML in place of those of the same id.
+/// Applies sets that are written as XML. Each replaces the set with the same ID.
 pub(crate) fn raw_sets(cib: &mut Cib, draft: &Draft) {
     let section = cib.section_or_new(&draft.name);
     let document = cib.document_mut();
@@ -178,7 +178,7 @@ pub(crate) fn raw_sets(cib: &mut Cib, draft: &Draft) {
     }
 }
 
-/// Add a monitor to a primitive or a template.
+/// Adds a monitor to a primitive or a template.
 pub(crate) fn monitor(cib: &mut Cib, statement: &Statement) -> Result<(), Diagnostic> {
     let wrong = |message: String| Err(Diagnostic::new(statement.draft.span, message));
     let Some(id) = statement.id() else { return Ok(()) };
@@ -209,13 +209,13 @@ pub(crate) fn monitor(cib: &mut Cib, statement: &Statement) -> Result<(), Diagno
     Ok(())
 }
 
-/// Put levels of fencing in place of those that there are; a level that stays as it is keeps its id.
+/// Replaces all fencing levels. An unchanged level keeps its ID.
 pub(crate) fn fencing(cib: &mut Cib, draft: &Draft) {
     let nodes: Vec<String> = cib.configured_nodes().map(|node| node.uname().to_string()).collect();
     let section = cib.section_or_new("fencing-topology");
     let document = cib.document_mut();
     let old: Vec<NodeId> = document.element(section).children().map(Element::node).collect();
-    // What the levels say, in the order of the names; the first of those that say the same keeps its id.
+    // IDs of the old levels, keyed by their sorted attributes. Among duplicates, the first level's ID is kept.
     let mut kept: BTreeMap<Vec<(String, String)>, String> = BTreeMap::new();
     for node in old.iter().rev() {
         let element = document.element(*node);
@@ -238,7 +238,7 @@ pub(crate) fn fencing(cib: &mut Cib, draft: &Draft) {
     comments::put(document, section, &draft.comments);
 }
 
-/// The levels; those without a target are made for each node.
+/// Returns the fencing levels. A level without a target is copied for each node.
 pub(crate) fn levels(draft: &Draft, nodes: &[String]) -> Vec<Draft> {
     let targeted = |level: &&Draft| level.attributes.iter().any(|(name, _)| name.starts_with("target"));
     let mut levels = Vec::new();

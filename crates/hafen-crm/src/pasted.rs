@@ -1,4 +1,4 @@
-//! Text as it comes from a web page, a word processor or a terminal.
+//! Cleans up text that was pasted from a web page, a word processor or a terminal.
 
 use std::borrow::Cow;
 use std::iter::Peekable;
@@ -6,8 +6,7 @@ use std::str::Chars;
 
 const ESCAPE: char = '\u{1b}';
 
-/// The text with plain blanks and quotes where others stand that only look like them, and without colour codes. What is
-/// inside of plain quotes stays as it is written.
+/// Replaces Unicode spaces and typographic quotes with ASCII ones, except inside ASCII quotes, and removes colour codes.
 #[must_use]
 pub fn plain_text(text: &str) -> Cow<'_, str> {
     // Classic Mac OS ends each line with a carriage return alone.
@@ -39,7 +38,7 @@ pub fn plain_text(text: &str) -> Cow<'_, str> {
                 letter
             }
             _ if open.is_some() => letter,
-            // Of no width, so nobody sees them.
+            // Drop zero-width characters, which are invisible.
             '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}' | '\u{ad}' => continue,
             '\u{a0}' | '\u{1680}' | '\u{2000}'..='\u{200a}' | '\u{202f}' | '\u{205f}' | '\u{3000}' => ' ',
             '“' | '”' | '„' | '‟' | '«' | '»' | '″' => '"',
@@ -51,7 +50,7 @@ pub fn plain_text(text: &str) -> Cow<'_, str> {
     Cow::Owned(plain)
 }
 
-/// Skips what follows an escape character: `[` and numbers up to a letter, or `]` up to its end.
+/// Skips the rest of an escape sequence: `[` up to its final character, or `]` up to its terminator.
 fn skip_sequence(letters: &mut Peekable<Chars<'_>>) {
     match letters.next_if(|letter| matches!(letter, '[' | ']')) {
         Some('[') => while letters.next().is_some_and(|letter| !('@'..='~').contains(&letter)) {},

@@ -1,4 +1,4 @@
-//! References from one object to another, when objects change.
+//! Resolves and updates references between objects when statements are applied.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use crate::apply::{Adopted, Nodes};
 use crate::diagnostic::{DIAGNOSTICS_MAXIMUM, Diagnostic};
 use crate::statement::{Kind, Reference, Statement};
 
-/// What an `id-ref` may name.
+/// Elements that an `id-ref` may refer to.
 const LISTS: [&str; 7] = [
     "instance_attributes",
     "meta_attributes",
@@ -19,7 +19,7 @@ const LISTS: [&str; 7] = [
     "cluster_property_set",
 ];
 
-/// A list may be referred to by its object: then the object's first list of that kind is meant.
+/// Replaces each `id-ref` that names an object with the ID of that object's first list of the same kind.
 pub(crate) fn resolve(cib: &mut Cib, statement: &Statement, nodes: &Nodes) {
     let Some(object) = nodes.existing(cib, statement) else { return };
     let mut changes: Vec<(NodeId, String)> = Vec::new();
@@ -38,7 +38,7 @@ pub(crate) fn resolve(cib: &mut Cib, statement: &Statement, nodes: &Nodes) {
     }
 }
 
-/// Whether the lists and rules that statements refer to are there, now that all of them are made.
+/// Checks that all referenced lists and rules exist. Runs after all objects are created.
 pub(crate) fn lists_exist(cib: &Cib, statements: &[Statement]) -> Result<(), Vec<Diagnostic>> {
     let document = cib.document();
     let references = statements.iter().flat_map(|statement| &statement.references);
@@ -56,7 +56,8 @@ pub(crate) fn lists_exist(cib: &Cib, statements: &[Statement]) -> Result<(), Vec
     if problems.is_empty() { Ok(()) } else { Err(problems) }
 }
 
-/// Constraints on a resource that was put into a new clone, group or bundle are on that from now on, unless the text says them anew.
+/// Moves the constraints on a resource to the new clone, group or bundle that it was put into. Constraints that the text defines
+/// are left as written.
 pub(crate) fn follow_parents(cib: &mut Cib, adopted: &Adopted, statements: &[Statement]) {
     if adopted.is_empty() {
         return;

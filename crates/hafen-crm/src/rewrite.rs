@@ -1,4 +1,4 @@
-//! A text in place of objects that were shown: what somebody edited, or a program filtered.
+//! Replaces the objects that were shown with a text that a user edited or a program filtered.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,21 +12,21 @@ use crate::options;
 use crate::show::{Filter, Object, objects};
 use crate::statement::Statement;
 
-/// What a text did beside what it says.
+/// Side effects of a rewrite.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Rewritten {
-    /// Objects that got another id, with the new one.
+    /// Renamed objects, as (old ID, new ID).
     pub renamed: Vec<(String, String)>,
-    /// Objects that went because they are nothing without one that the text left out.
+    /// Objects that were deleted because they cannot exist without one that the text omits.
     pub gone: Vec<String>,
 }
 
-/// Why a text cannot take the place of what was shown. Nothing is changed then.
+/// Error of a rewrite. The CIB is unchanged.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RewriteError {
-    /// The text has mistakes.
+    /// The text has errors.
     Text(Vec<Diagnostic>),
-    /// An object that the text leaves out cannot go.
+    /// An object that the text omits cannot be deleted or renamed.
     Change(ChangeError),
 }
 
@@ -36,20 +36,22 @@ impl From<ChangeError> for RewriteError {
     }
 }
 
-/// An object that was shown and that the text does not have.
+/// An object that was shown but is not in the text.
 struct Missing {
     word: &'static str,
     id: String,
     node: NodeId,
 }
 
-/// Puts statements in place of the objects that a filter lets through. An object that they leave out goes; where instead there is
-/// one new object of the same kind, that is its new name, and what refers to it follows. Hosts stay if no statement names any.
-/// `keeps_comments`: comments were not shown, so they stay where the text has none.
+/// Replaces the objects that match `filter` with the statements.
+///
+/// An omitted object is deleted. If exactly one object of a kind is missing and one is new, it is renamed instead, with all
+/// references to it. Nodes stay if there is no `node` statement. Set `keeps_comments` if comments were not shown: an object then
+/// keeps its comments unless the text gives it some.
 ///
 /// # Errors
 ///
-/// The statements do not fit, or what they leave out is in use.
+/// The statements cannot be applied, or an omitted object is in use.
 pub fn rewrite(
     cib: &mut Cib,
     filter: &Filter,
@@ -83,7 +85,7 @@ pub fn rewrite(
     let statements = statements.as_slice();
     let shown: BTreeSet<(&str, String)> =
         shown.into_iter().filter(|(_, id)| !done.renamed.iter().any(|(old, _)| old == id)).collect();
-    // Options and levels are no resources: nothing depends on them.
+    // Omitted option sets and fencing levels can be removed directly, because nothing depends on them.
     for one in missing(&changed, &shown, statements) {
         match one.word {
             "property" | "rsc_defaults" | "op_defaults" | "fencing_topology" => {
@@ -97,7 +99,8 @@ pub fn rewrite(
         *cib = changed;
         return Ok(done);
     }
-    // Members are free for another holder before the text is taken, and other objects go when nothing of it names them any more.
+    // Delete omitted parents first, so that the text can reuse their members. Delete other objects last, when the text has
+    // removed its references to them.
     let is_holder = |one: &Missing| matches!(one.word, "group" | "clone" | "ms" | "master" | "bundle");
     let holders: Vec<String> =
         missing(&changed, &shown, statements).into_iter().filter(is_holder).map(|one| one.id).collect();
@@ -112,7 +115,7 @@ pub fn rewrite(
     Ok(done)
 }
 
-/// A clone that can be promoted has had several words.
+/// Maps the deprecated keywords for promotable clones to `clone`.
 fn kind(word: &str) -> &str {
     if matches!(word, "ms" | "master") { "clone" } else { word }
 }
@@ -141,7 +144,7 @@ fn missing(cib: &Cib, shown: &BTreeSet<(&str, String)>, statements: &[Statement]
     found
 }
 
-/// One object of a kind is missing, and one of that kind is new.
+/// Detects renames, as (old ID, new ID): exactly one object of a kind is missing, and exactly one is new.
 fn renamed(cib: &Cib, shown: &BTreeSet<(&str, String)>, statements: &[Statement]) -> Vec<(String, String)> {
     let nodes = Nodes::of(cib);
     let is_new = |statement: &&Statement| {

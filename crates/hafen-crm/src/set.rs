@@ -1,4 +1,4 @@
-//! Setting a value that is configured, by its path.
+//! Changes a configured value, addressed by its path.
 
 use std::fmt;
 
@@ -8,49 +8,34 @@ use hafen_cib::{Cib, Element, NodeId};
 use crate::apply::section_of;
 use crate::grammar::{CONTAINER_ATTRIBUTES, NETWORK_ATTRIBUTES, OPERATION_ATTRIBUTES};
 
-/// Sets of values.
+/// Elements that hold name-value pairs.
 const SETS: [&str; 3] = ["instance_attributes", "meta_attributes", "utilization"];
 
-/// Why a value is not set.
+/// Error of [`set`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SetError {
     /// The path is not `ID.NAME` or `ID.OPERATION[.INTERVAL].NAME`.
     Path(String),
-    /// There is no object that the path begins with.
+    /// The path does not begin with the ID of an object.
     Unknown(String),
     /// The object has no value of that name.
-    NoValue {
-        /// The object.
-        id: String,
-        /// The name.
-        name: String,
-    },
+    NoValue { id: String, name: String },
     /// The resource has no such operation.
     NoOperation {
-        /// The resource.
         id: String,
-        /// The operation, with its interval if that was given.
+        /// The operation, with its interval if the path had one.
         operation: String,
     },
     /// Several operations have that name.
     Ambiguous {
-        /// The resource.
         id: String,
-        /// The operation.
         operation: String,
         /// Their intervals.
         intervals: Vec<String>,
     },
-    /// Another operation has that name and that interval already.
-    Taken {
-        /// The resource.
-        id: String,
-        /// The operation.
-        operation: String,
-        /// The interval.
-        interval: String,
-    },
-    /// It is no time.
+    /// Another operation already has this name and interval.
+    Taken { id: String, operation: String, interval: String },
+    /// The value is not a duration.
     NoTime(String),
 }
 
@@ -78,12 +63,14 @@ impl fmt::Display for SetError {
     }
 }
 
-/// Sets a value: of a set of the object (parameters, meta attributes, utilization, attributes of a node, options), of a bundle's
-/// container or network, or of an operation. `ID.NAME` or `ID.OPERATION[.INTERVAL].NAME`; between an operation and its interval there may be a `:` too.
+/// Sets the value at `ID.NAME` or `ID.OPERATION[.INTERVAL].NAME`. A `:` may also separate the operation from its interval.
+///
+/// The value can be a parameter, meta attribute, utilization, node attribute or option, or an attribute of an operation or of a
+/// bundle's container or network.
 ///
 /// # Errors
 ///
-/// What the path names is not there, or not one value. Nothing is changed then.
+/// The path matches no value or several. The CIB is then unchanged.
 pub fn set(cib: &mut Cib, path: &str, value: &str) -> Result<(), SetError> {
     let (object, rest) = object(cib, path)?;
     let id = path.strip_suffix(&format!(".{}", rest.join("."))).unwrap_or(path).to_string();
@@ -112,7 +99,7 @@ pub fn set(cib: &mut Cib, path: &str, value: &str) -> Result<(), SetError> {
     }
 }
 
-/// The object that a path begins with, and the rest of the path. Ids may have dots: the longest that there is counts.
+/// Splits a path into its object and the remaining parts. IDs may contain dots, so the longest existing ID wins.
 fn object<'c, 'p>(cib: &'c Cib, path: &'p str) -> Result<(Element<'c>, Vec<&'p str>), SetError> {
     let words: Vec<&str> = path.split('.').collect();
     if words.len() < 2 || words.iter().any(|word| word.is_empty()) {
@@ -136,8 +123,7 @@ fn named<'c>(cib: &'c Cib, id: &str) -> Option<Element<'c>> {
     found.or_else(|| cib.nodes()?.children().find(|node| node.attribute("uname") == Some(id)))
 }
 
-/// The pair of a name in the sets of an element, or in itself where it is a set. The first one counts.
-/// The container or the network of a bundle, where that has such an attribute.
+/// Returns the bundle's container or network element, if `name` is one of its possible attributes.
 fn part_of_bundle<'c>(bundle: Element<'c>, name: &str) -> Option<Element<'c>> {
     let mut parts = bundle.children().filter(|_| bundle.name() == "bundle");
     parts.find(|part| match part.name() {
@@ -155,7 +141,7 @@ fn pair<'c>(element: Element<'c>, name: &str) -> Option<Element<'c>> {
     })
 }
 
-/// An interval in milliseconds; none is 0.
+/// Returns an operation's interval in milliseconds, or 0 if it has none.
 fn interval_of(operation: Element<'_>) -> u64 {
     operation.attribute("interval").and_then(parse_duration_ms).unwrap_or(0)
 }
@@ -210,7 +196,8 @@ fn set_of_operation(cib: &mut Cib, id: &str, node: NodeId, name: &str, value: &s
     Ok(())
 }
 
-/// An operation has its interval in its id, where that was made for it; and two of one name have two intervals.
+/// Sets an operation's interval, and updates its ID if that was generated from the interval. Operations with the same name must
+/// have different intervals.
 fn set_interval(cib: &mut Cib, id: &str, node: NodeId, value: &str) -> Result<(), SetError> {
     let operation = cib.document().element(node);
     let name = operation.attribute("name").unwrap_or("").to_string();

@@ -1,6 +1,6 @@
-//! Short words for the places of a configuration that rights are often given to.
+//! Shortcuts for the XPaths that ACL permissions often use.
 
-/// The XPath that a shortcut stands for, such as `meta:vm1:target-role`.
+/// Expands a shortcut, such as `meta:vm1:target-role`, to its XPath.
 pub(crate) fn xpath(text: &str) -> Option<String> {
     let mut parts = text.splitn(3, ':');
     let head = parts.next()?;
@@ -38,7 +38,7 @@ pub(crate) fn xpath(text: &str) -> Option<String> {
     })
 }
 
-/// The shortcut that stands for an XPath.
+/// Returns the shortcut for an XPath, if there is one.
 pub(crate) fn shortcut(path: &str) -> Option<String> {
     let quoted: Vec<&str> = path.split('\'').skip(1).step_by(2).collect();
     let candidate = if path.starts_with("//primitive[") {

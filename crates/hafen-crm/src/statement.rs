@@ -4,42 +4,38 @@ use crate::draft::Draft;
 use crate::grammar::Word;
 use crate::text::Span;
 
-/// What a statement refers to.
+/// The kind of object that a reference must name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
     /// A resource, or a tag of resources.
     Resource,
-    /// A primitive or a template: what can give its attributes to others.
+    /// A resource template.
     Template,
-    /// A role of access control.
+    /// An ACL role.
     Role,
     /// An attribute list, or an object that has one.
     List,
 }
 
-/// A name that must exist.
+/// A reference to an object that must exist.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reference {
-    /// The name.
     pub id: String,
-    /// What it must be.
     pub kind: Kind,
-    /// Where the text says it.
     pub span: Span,
 }
 
 /// A statement of the language: one object, or values of a set.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Statement {
-    /// What begins it.
+    /// The grammar entry of the statement's keyword.
     pub word: &'static Word,
-    /// Where it is.
     pub span: Span,
-    /// The object's name, and where; sets of options may have none.
+    /// The object's name and its position. Option sets may have none.
     pub name: Option<(String, Span)>,
-    /// What is made.
+    /// The element to create.
     pub draft: Draft,
-    /// What must exist for it.
+    /// The objects that must exist for this statement.
     pub references: Vec<Reference>,
 }
 

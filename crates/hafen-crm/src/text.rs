@@ -1,4 +1,4 @@
-//! Text to lines of words.
+//! The tokenizer: splits text into statements and words.
 
 use crate::comments;
 use crate::diagnostic::Diagnostic;
@@ -12,14 +12,14 @@ pub struct Span {
     pub end: usize,
 }
 
-/// A word: quotes are taken away, `name="a b"` is one.
+/// A token with its quotes removed. `name="a b"` is one word.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Word {
     pub(crate) text: String,
     pub(crate) span: Span,
-    /// Where in `text` the first `=` outside of quotes is.
+    /// Index in `text` of the first `=` outside quotes.
     pub(crate) equals: Option<usize>,
-    /// It begins with a quote: it is no keyword and no bracket.
+    /// Whether the word begins with a quote. It is then neither a keyword nor a bracket.
     pub(crate) quoted: bool,
 }
 
@@ -30,7 +30,7 @@ impl Word {
         Some((self.text.get(..equals)?, self.text.get(equals + 1..)?))
     }
 
-    /// Whether it is exactly this keyword.
+    /// Whether the word is this keyword, unquoted.
     pub(crate) fn is(&self, keyword: &str) -> bool {
         !self.quoted && self.text == keyword
     }
@@ -41,11 +41,11 @@ impl Word {
 pub(crate) struct Line {
     pub(crate) words: Vec<Word>,
     pub(crate) span: Span,
-    /// The comments that stand before it, with their marks.
+    /// The comments before the statement, including their `#`.
     pub(crate) comments: Vec<String>,
 }
 
-/// The longest text that is read.
+/// Size limit of a text.
 pub const TEXT_BYTES_MAXIMUM: usize = 64 << 20;
 const STATEMENTS_MAXIMUM: usize = 200_000;
 const WORDS_MAXIMUM: usize = 2_000_000;
@@ -53,7 +53,7 @@ const WORDS_MAXIMUM: usize = 2_000_000;
 struct Reader<'t> {
     text: &'t str,
     at: usize,
-    /// The words and comments so far.
+    /// Number of words and comments read so far.
     words: usize,
 }
 
@@ -68,7 +68,7 @@ impl Reader<'_> {
         Some(char)
     }
 
-    /// A backslash at the end of a line continues it: step over both.
+    /// Skips a line continuation, which is a backslash at the end of a line. Returns whether there was one.
     fn continuation(&mut self) -> bool {
         let Some(rest) = self.text.get(self.at..) else { return false };
         let Some(after) = rest.strip_prefix('\\') else { return false };
@@ -77,7 +77,7 @@ impl Reader<'_> {
             self.at += 1 + blank + 1;
             return true;
         }
-        // A backslash that ends the text continues nothing, and hides nothing.
+        // A backslash at the end of the text neither continues nor escapes anything.
         if blank == after.len() {
             self.at = self.text.len();
             return true;
@@ -95,7 +95,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Step over a comment. It can be continued: who comments out the first line of a statement means all of it.
+    /// Skips a comment with its continuation lines, so that commenting out a statement's first line disables all of it.
     fn skip_comment(&mut self) {
         while let Some(char) = self.peek().filter(|char| *char != '\n') {
             if char != '\\' || !self.continuation() {
@@ -136,7 +136,7 @@ impl Reader<'_> {
         word
     }
 
-    /// What is inside of quotes; `false` if they are not closed before the end of the statement.
+    /// Reads quoted text. Returns `false` if the quote is not closed before the end of the statement.
     fn quoted(&mut self, quote: char, into: &mut String) -> bool {
         self.at += 1;
         while let Some(char) = self.peek() {
@@ -161,7 +161,7 @@ impl Reader<'_> {
     }
 }
 
-/// The lines of a text that say something. A line that begins with `#` is a comment.
+/// Splits a text into statements, skipping blank lines. A line that begins with `#` is a comment.
 pub(crate) fn lines(text: &str, problems: &mut Vec<Diagnostic>) -> Vec<Line> {
     let mut reader = Reader { text, at: 0, words: 0 };
     let mut lines = Vec::new();
@@ -201,7 +201,7 @@ pub(crate) fn lines(text: &str, problems: &mut Vec<Diagnostic>) -> Vec<Line> {
 fn line(reader: &mut Reader<'_>, problems: &mut Vec<Diagnostic>) -> Line {
     let start = reader.at;
     let mut words = Vec::new();
-    // What follows `xml` is not in words of ours: quotes and brackets there are XML's.
+    // The text after `xml` is not tokenized, because its quotes and brackets are XML syntax.
     let raw = reader.text.get(start..).is_some_and(|rest| {
         rest.strip_prefix("xml")
             .is_some_and(|rest| rest.trim_start_matches([' ', '\t', '\\', '\n']).starts_with('<'))

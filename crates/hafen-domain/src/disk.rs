@@ -18,20 +18,20 @@ pub struct Disk {
     pub format: String,
     /// [`Role::Disk`] if the guest writes it.
     pub role: Role,
-    /// Several guests are meant to write it.
+    /// Whether several VMs are meant to write it.
     pub is_shareable: bool,
     /// Its address, if the hypervisor itself reaches it over the network.
     pub remote: Option<RemoteImage>,
 }
 
 impl Disk {
-    /// A raw disk that one guest writes.
+    /// Creates a raw disk that one VM writes.
     pub fn raw(target: &str, source: &str) -> Self {
         let (target, source, format) = (target.to_owned(), source.to_owned(), "raw".to_owned());
         Self { target, source, format, role: Role::Disk, is_shareable: false, remote: None }
     }
 
-    /// Whether no other guest may have it.
+    /// Whether no other VM may use it.
     pub fn is_exclusive(&self) -> bool {
         self.role == Role::Disk && !self.is_shareable
     }
@@ -54,7 +54,7 @@ impl Disk {
         }
     }
 
-    /// From libvirt's `<disk>`. Nothing for an empty drive.
+    /// Parses libvirt's `<disk>`. `None` for an empty drive.
     pub(crate) fn read(disk: Element<'_>) -> Option<Self> {
         let role = match (disk.attribute("device"), disk.child("readonly")) {
             (Some("cdrom"), _) => Role::Iso,
@@ -105,7 +105,7 @@ impl RemoteImage {
             "iscsi" if !name.contains('/') => format!("{name}/0"),
             _ => name.to_owned(),
         };
-        // An iSCSI name is unique in the world. Only NBD servers commonly offer other images on other ports.
+        // An iSCSI name is globally unique. Only NBD servers commonly offer different images on different ports.
         let server = |(host, port): (String, Option<String>)| match protocol {
             "iscsi" => None,
             "nbd" => Some(format!("{}:{}", host.to_lowercase(), port.as_deref().unwrap_or("10809"))),
@@ -122,7 +122,7 @@ impl RemoteImage {
         Some(Self::new(source.attribute("protocol")?, source.attribute("name").unwrap_or_default(), servers))
     }
 
-    /// From QEMU's `rbd:POOL/IMAGE:OPTIONS`, as xl passes it on.
+    /// Parses QEMU's `rbd:POOL/IMAGE:OPTIONS`, as xl passes it on.
     pub(crate) fn of_xl(source: &str) -> Option<Self> {
         Some(Self::new("rbd", source.strip_prefix("rbd:")?.split(':').next()?, std::iter::empty()))
     }

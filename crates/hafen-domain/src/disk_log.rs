@@ -1,7 +1,7 @@
-//! A definition's record of changes of its disks, so that no VM starts from an outdated file.
+//! A definition's record of disk changes, so that no VM starts from an outdated file.
 //!
-//! A block job ends by switching the domain to another file. The host can fail before the cluster has stored that. So the job is recorded
-//! when it begins, and a definition that still has the record does not start.
+//! A block job ends by switching the domain to another file, and the host can fail before the cluster has stored that. So the job
+//! is recorded when it begins, and a VM whose definition still has the record does not start.
 
 use hafen_cib::xml::escaped_value;
 use hafen_cib::{Document, Element};
@@ -46,7 +46,7 @@ impl BlockJob {
 pub struct DiskLog {
     /// The block jobs that were not seen to end.
     pub jobs: Vec<BlockJob>,
-    /// Files that a disk has left, each with the time of its last change in milliseconds since the Unix epoch.
+    /// Files that a disk has stopped using, each with its modification time in milliseconds since the Unix epoch.
     retired: Vec<(String, u64)>,
 }
 
@@ -107,14 +107,15 @@ impl DiskLog {
         );
     }
 
-    /// Notes that a disk has switched from one file to another. `modified_ms` is the time of the old one's last change.
+    /// Records that a disk has switched from one file to another. `modified_ms` is the modification time of the old file.
     pub(crate) fn note_replacement(&mut self, old: &str, new: &str, modified_ms: Option<u64>) {
         self.retired.retain(|(file, _)| file != old && file != new);
         self.retired.extend(modified_ms.map(|at_ms| (old.to_owned(), at_ms)));
         self.retired.drain(..self.retired.len().saturating_sub(RETIRED_MAXIMUM));
     }
 
-    /// The files that hold nothing that the VM needs, each unless it was changed after the given time.
+    /// Returns the retired files with their modification times. Such a file holds no data that the VM needs, unless it was
+    /// modified later.
     pub fn retired(&self) -> impl Iterator<Item = (&str, u64)> {
         self.retired.iter().map(|(file, at_ms)| (file.as_str(), *at_ms))
     }
@@ -126,7 +127,7 @@ impl Guest {
         parse(&self.text).map(|document| DiskLog::jobs_of(document.root())).unwrap_or_default()
     }
 
-    /// This definition with one of a block job's two files as the disk, and without the job.
+    /// Returns this definition with one of a block job's two files as the disk, and without the job.
     pub fn with_job_ended(
         &self,
         job: &BlockJob,
@@ -142,7 +143,7 @@ impl Guest {
         })
     }
 
-    /// This definition with a qcow2 overlay in the place of a disk's file.
+    /// Returns this definition with a qcow2 overlay in place of a disk's file.
     pub fn with_overlay(&self, target: &str, overlay: &str) -> Result<Self, String> {
         let source = parse(&format!(
             r#"<mirror type="file"><format type="qcow2"/><source file="{}"/></mirror>"#,
@@ -153,7 +154,7 @@ impl Guest {
         })
     }
 
-    /// This definition with the note that an overlay of a disk is not needed.
+    /// Returns this definition with a record that an overlay of a disk is not needed.
     pub fn without_overlay(&self, target: &str, overlay: &str, modified_ms: u64) -> Result<Self, String> {
         self.with_disk_settled(target, None, |log| log.note_replacement(overlay, "", Some(modified_ms)))
     }

@@ -1,4 +1,4 @@
-//! libvirt's domain XML: reading and changing what the cluster cares about. All else stays as it is.
+//! Reads and changes the parts of libvirt's domain XML that matter to the cluster. Everything else is preserved.
 
 use hafen_cib::{Document, Element, NodeId};
 
@@ -29,7 +29,7 @@ pub(crate) fn metadata<'a>(domain: Element<'a>, namespace: &str) -> Option<Eleme
     domain.child("metadata")?.children().find(declares)
 }
 
-/// Replaces or removes that element.
+/// Replaces or removes the metadata element that declares this namespace.
 pub(crate) fn set_metadata(document: &mut Document, namespace: &str, element: Option<Element<'_>>) {
     let root = document.root().node();
     metadata(document.root(), namespace).map(Element::node).into_iter().for_each(|old| document.remove(old));
@@ -54,7 +54,7 @@ pub(crate) fn remove_child(document: &mut Document, parent: NodeId, name: &str) 
         .for_each(|child| document.remove(child));
 }
 
-/// An amount in the element's unit, as KiB.
+/// Converts an amount from the element's unit to KiB.
 pub(crate) fn kib(element: Element<'_>, number: &str) -> Option<u64> {
     let unit = element.attribute("unit").unwrap_or("k").to_ascii_lowercase();
     let power = u32::try_from("bkmgt".find(unit.chars().next()?)?).ok()?;
@@ -152,7 +152,7 @@ pub(crate) fn cloned(
             ("interface", "mac") => new.set_attribute(node, "address", &identities.mac(number)),
             ("system", "entry") if element.attribute("name") == Some("uuid") => new.remove(node),
             ("domain", "genid") => new.clear(node),
-            // Two guests cannot have one of these. libvirt chooses new ones.
+            // Two VMs cannot share these. libvirt chooses new ones.
             ("interface", "target")
             | ("virtualport", "parameters")
             | ("backend", "source")
@@ -190,7 +190,7 @@ pub(crate) fn cloned(
 }
 
 impl Guest {
-    /// This domain under another name and UUID.
+    /// Returns the domain's XML with another name and UUID.
     pub fn renamed(&self, name: &str, uuid: &str) -> Result<String, String> {
         let old = parse(&self.text)?;
         let (mut new, root) = (old.clone(), old.root());
@@ -204,8 +204,8 @@ impl Guest {
     }
 }
 
-/// The XML changed so that libvirt keeps the state of the TPM; nothing if it does already. By default libvirt deletes that state when a
-/// domain stops of which it has no definition of its own.
+/// Returns the XML changed so that libvirt keeps the TPM's state, or `None` if no change is needed. By default libvirt deletes
+/// that state when a transient domain stops.
 pub fn keeping_tpm_state(xml: &str) -> Option<String> {
     let mut document = parse(xml).ok()?;
     let backends =

@@ -1,4 +1,4 @@
-//! A guest of libvirt or xl whose definition is kept in the cluster's configuration.
+//! A VM of libvirt or xl whose definition is stored in the cluster's configuration.
 
 use std::collections::BTreeSet;
 use std::io::Read;
@@ -12,11 +12,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Disk, DiskLog, Identities, Need, Role, domain, xl};
 
-/// The least time for a migration of Xen, and the least speed that it allows for. Xen reports no progress.
+/// The minimum timeout of a Xen migration, and the lowest speed that the timeout allows for. Xen reports no progress.
 const XEN_MIGRATION_SECONDS: u64 = 1200;
 const XEN_MIGRATION_MIB_PER_SECOND: u64 = 20;
 
-/// What runs a guest.
+/// The toolstack that runs a VM.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Hypervisor {
     /// libvirt with QEMU.
@@ -29,7 +29,7 @@ pub enum Hypervisor {
 }
 
 impl Hypervisor {
-    /// Its name in a sentence.
+    /// The name for use in messages.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Kvm => "libvirt with QEMU",
@@ -39,19 +39,17 @@ impl Hypervisor {
     }
 }
 
-/// How large a guest is.
+/// The memory and CPUs of a VM.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Sizes {
-    /// Its memory.
     pub memory_mib: u64,
-    /// How far that can grow while it runs.
+    /// The limit up to which memory can grow while the VM runs.
     pub max_memory_mib: u64,
-    /// Its virtual CPUs.
     pub cpus: u64,
 }
 
 impl Sizes {
-    /// Refuses sizes with which no guest runs.
+    /// Refuses sizes with which no VM can run.
     pub fn check(self) -> Result<(), String> {
         let [memory, maximum] = [self.memory_mib, self.max_memory_mib].map(format_mib);
         match () {
@@ -67,19 +65,17 @@ impl Sizes {
     }
 }
 
-/// A definition in the hypervisor's own language, and what the cluster reads from it.
+/// A VM's definition in the hypervisor's own format, and the values that the cluster parses from it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Guest {
     /// libvirt's XML or xl's configuration.
     pub text: String,
-    /// What runs it.
     pub hypervisor: Hypervisor,
     /// The domain's name.
     pub name: String,
     /// In lower case, without dashes.
     pub uuid: Option<String>,
-    /// How large it is.
     pub sizes: Sizes,
     /// Its disks and CDs.
     pub disks: Vec<Disk>,
@@ -87,7 +83,7 @@ pub struct Guest {
     pub nvram: Option<String>,
     /// The MAC addresses that are set, in lower case.
     pub macs: Vec<String>,
-    /// What it needs of a host.
+    /// Its requirements of a host.
     pub needs: BTreeSet<Need>,
     /// Its other needs, which are not checked on the hosts.
     pub unchecked: BTreeSet<String>,
@@ -97,7 +93,7 @@ pub struct Guest {
     pub disk_log: DiskLog,
     /// Why it can never migrate live.
     pub immovable: Option<String>,
-    /// Its other devices that can be plugged while it runs, in words.
+    /// Descriptions of its other hot-pluggable devices.
     pub(crate) devices: BTreeSet<String>,
 }
 
@@ -135,7 +131,7 @@ fn read_bounded(source: impl Read) -> Result<Vec<u8>, String> {
 }
 
 impl Guest {
-    /// Reads a file's content, however it was saved.
+    /// Parses the content of a file, which may be compressed or in another encoding.
     pub fn read(source: impl Read) -> Result<Self, String> {
         match hafen_cib::text::plain_within(read_bounded(source)?, SOURCE_BYTES_MAXIMUM) {
             Ok(text) => Self::parse(&String::from_utf8_lossy(&text)),
@@ -180,12 +176,12 @@ impl Guest {
         Ok(Self { text, ..guest })
     }
 
-    /// As [`DEFINITION`] holds it.
+    /// Returns the definition as the value of [`DEFINITION`].
     pub fn packed(&self) -> String {
         pack(&self.text)
     }
 
-    /// From the value of [`DEFINITION`]. That holds plain text, so it is unpacked only once.
+    /// Parses the value of [`DEFINITION`]. It holds plain text, so it is unpacked only once.
     pub fn unpack(packed: &str) -> Result<Self, String> {
         let bytes = unpack(packed).and_then(read_bounded);
         bytes.and_then(|bytes| Self::parse(&String::from_utf8_lossy(&bytes))).map_err(|why| {
@@ -198,13 +194,13 @@ impl Guest {
         cib.resource(resource)?.meta(DEFINITION).map(Self::unpack)
     }
 
-    /// A resource's id for it.
+    /// Derives a valid resource id from the domain's name.
     pub fn id(&self) -> String {
         let id = self.name.replace(|sign: char| !sign.is_ascii_alphanumeric() && !"-_.".contains(sign), "_");
         if id.starts_with(|first: char| first.is_ascii_alphabetic()) { id } else { format!("vm-{id}") }
     }
 
-    /// Adds a resource for it, as yet without the definition.
+    /// Adds a resource for this VM, without the definition.
     pub fn add_to(&self, cib: &mut Cib, meta: &[(&str, &str)]) -> NodeId {
         let (id, resources) = (self.id(), cib.section_or_new("resources"));
         let document = cib.document_mut();
@@ -239,7 +235,8 @@ impl Guest {
         }
     }
 
-    /// Whether it is a Xen HVM guest that starts below its maximum memory. Xen crashes it once it uses more, unless it has that driver.
+    /// Whether this is a Xen HVM guest that starts below its maximum memory. Without a balloon driver, Xen crashes it once it
+    /// uses more.
     pub fn needs_balloon_driver(&self) -> bool {
         let is_hvm = || match self.hypervisor {
             Hypervisor::Kvm => false,
@@ -258,7 +255,7 @@ impl Guest {
         self.sizes.memory_mib < self.sizes.max_memory_mib && is_hvm()
     }
 
-    /// The same with other sizes.
+    /// Returns this definition with other sizes.
     pub fn resized(&self, sizes: Sizes) -> Result<Self, String> {
         sizes.check()?;
         Self::parse(&match self.hypervisor {
@@ -267,7 +264,7 @@ impl Guest {
         })
     }
 
-    /// A copy with a name, UUID and MAC addresses of its own. `files` are old paths, each with the file that takes its place.
+    /// Returns a copy with its own name, UUID and MAC addresses. `files` pairs each old path with its replacement.
     pub fn cloned(
         &self,
         name: &str,
@@ -285,7 +282,7 @@ impl Guest {
         disks.chain(self.devices.iter().cloned()).collect()
     }
 
-    /// What a running guest would lose and get if it started from this definition: `lose the disk vdb (/a.img)`.
+    /// Describes what a running VM would lose and gain if it started from this definition: `lose the disk vdb (/a.img)`.
     pub fn against(&self, running: &Self) -> Option<String> {
         let (defined, live) = (self.parts(), running.parts());
         let mut changes: Vec<String> = live.difference(&defined).map(|part| format!("lose {part}")).collect();
@@ -301,7 +298,7 @@ impl Guest {
         (!changes.is_empty()).then(|| changes.join(", "))
     }
 
-    /// A disk, address or id that two guests share and must not. `overlap` compares two sources that a host has under paths.
+    /// Returns a disk, address or id that two VMs share but must not. `overlap` compares two sources that a host has under paths.
     pub fn clash(&self, other: &Self, overlap: impl Fn(&str, &str) -> bool) -> Option<String> {
         let is_same = |own: &Disk, theirs: &Disk| {
             (own.is_exclusive() || theirs.is_exclusive()) && own.may_be(theirs, &overlap)

@@ -1,8 +1,8 @@
 //! Carries changes of a running libvirt domain over to its definition.
 //!
-//! A definition differs from the running domain for two reasons: somebody changed the domain, or edited the definition for the next start.
-//! To tell them apart, the domain's metadata holds a baseline: its hardware when it last agreed with the cluster. What differs from the
-//! baseline was changed in the domain. The baseline migrates with the domain, and ends with it.
+//! A definition can differ from the running domain for two reasons: a user changed the domain, or edited the definition for the
+//! next start. To distinguish them, the domain's metadata holds a baseline: its hardware when it last matched the cluster's
+//! definition. Any difference from the baseline was made in the domain. The baseline migrates with the domain, and ends with it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,10 +17,10 @@ use crate::{DiskLog, Guest};
 /// The XML namespace of the baseline.
 pub const BASELINE_NAMESPACE: &str = "urn:hafen:hardware:1";
 
-/// Which changes are carried over.
+/// The changes that are carried over.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Scope {
-    /// Those of disks, without CDs. Missing them would lose data.
+    /// Changes of disks, excluding CDs. Missing them would lose data.
     Disks,
     /// All devices, the CPUs and the memory.
     All,
@@ -100,7 +100,6 @@ impl Hardware {
 /// A definition with the changes of its running domain.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Followed {
-    /// The new definition.
     pub definition: Guest,
     /// The domain's baseline, once that definition is stored.
     pub baseline: Hardware,
@@ -112,14 +111,15 @@ impl Guest {
         Ok(Hardware::of(self, parse(&self.text)?.root()))
     }
 
-    /// Whether a running domain's disks differ from its baseline. Nothing if it has none.
+    /// Whether a running domain's disks differ from its baseline. `None` if it has no baseline.
     pub fn has_unrecorded_disks(&self) -> Option<bool> {
         let document = parse(&self.text).ok()?;
         let baseline = Hardware::baseline(document.root())?;
         Some(!baseline.changed_keys(&Hardware::of(self, document.root()), Scope::Disks).is_empty())
     }
 
-    /// This definition with the changes that were made to the running domain. `modified_ms` gives the time of a file's last change.
+    /// Returns this definition with the changes that were made to the running domain. `modified_ms` gives a file's modification
+    /// time.
     pub fn following(
         &self,
         running: &Self,
@@ -151,8 +151,9 @@ impl Guest {
     }
 }
 
-/// The baseline of a domain that has none, because it was imported or an earlier release started it. Its disks count as changed, since a
-/// start from an old one would lose data. What only the definition has may wait for the next start, and is kept unless all is accepted.
+/// Returns a baseline for a domain that has none, because it was imported or an earlier release started it. Disks that differ
+/// count as changed in the domain, since a start from an old disk would lose data. A disk that only the definition has may be an
+/// edit for the next start, so it is kept unless the scope is `All`.
 fn assumed_baseline(defined: Hardware, now: &Hardware, scope: Scope) -> Hardware {
     let is_comparable = |key: &str| {
         matches!(key.split(' ').next(), Some("disk" | "medium" | "card" | "hostdev" | "cpus" | "memory"))
@@ -167,7 +168,7 @@ fn assumed_baseline(defined: Hardware, now: &Hardware, scope: Scope) -> Hardware
     Hardware(parts)
 }
 
-/// Makes one part of a definition what it is in the running domain.
+/// Copies one part from the running domain into a definition.
 fn copy_part(own: &mut Document, live: Element<'_>, key: &str) {
     let names: &[&str] = match key {
         "cpus" => &["vcpu", "vcpus"],
@@ -192,7 +193,7 @@ fn copy_device(own: &mut Document, live: Element<'_>, key: &str) {
     let is_it = |one: &Element<'_>| part(*one).is_some_and(|(its, _)| its == key);
     let (old, root) = (devices(own.root()).find(is_it).map(Element::node), own.root().node());
     match (old, devices(live).find(is_it)) {
-        // Its other settings may wait for the next start.
+        // Copy only the source. The disk's other settings may be edits for the next start.
         (Some(old), Some(new)) if new.name() == "disk" => {
             set_source(own, old, new, attribute(new, "driver", "type"))
         }
@@ -238,7 +239,7 @@ pub(crate) fn set_source(own: &mut Document, disk: NodeId, from: Element<'_>, fo
     remove_runtime_state(own, disk);
 }
 
-/// Removes from a device what libvirt adds for one run.
+/// Removes the runtime state that libvirt adds to a device.
 fn remove_runtime_state(own: &mut Document, device: NodeId) {
     remove_child(own, device, "mirror");
     if attribute(own.element(device), "alias", "name").is_some_and(|name| !name.starts_with("ua-")) {

@@ -1,4 +1,4 @@
-//! A guest's requirements of a host, and the fix for each that is missing.
+//! A VM's requirements of a host, and the fix for each that is not met.
 
 use std::net::IpAddr;
 
@@ -9,17 +9,17 @@ use crate::Guest;
 /// The role of a path in a definition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Role {
-    /// A disk that it writes.
+    /// A disk that the VM writes.
     Disk,
-    /// The folder of its UEFI variables.
+    /// The folder of the VM's UEFI variables.
     Uefi,
-    /// The folder of its TPM's state.
+    /// The folder of the VM's TPM state.
     Tpm,
-    /// A folder that it writes, or that gets its disks.
+    /// A folder that the VM writes, or in which its disks are created.
     Folder,
     /// A CD image.
     Iso,
-    /// Anything else that it only reads.
+    /// Any other file that the VM only reads.
     File,
     /// A backing file or a read-only disk. A copy must have the same content.
     Base,
@@ -34,7 +34,7 @@ impl Role {
     }
 }
 
-/// Something that can tie a guest to a host.
+/// A requirement that can tie a VM to a host.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Need {
     /// An absolute path, or libvirt's `POOL/VOLUME`.
@@ -53,9 +53,9 @@ pub enum Need {
     Machine(String, String, String),
     /// A domain type and a `<cpu>` element.
     Cpu(String, String),
-    /// All features of the CPU on which it was started. That matters only for live migration.
+    /// All features of the CPU on which the VM was started. They matter only for live migration.
     HostCpu,
-    /// An address or a name that it listens on.
+    /// An address or a host name that the VM listens on.
     Address(String),
     /// UEFI firmware that libvirt chooses.
     Firmware {
@@ -70,13 +70,13 @@ pub enum Need {
     },
     /// Reserved huge pages: their size in KiB unless it is the host's default, and their sum in MiB.
     HugePages(Option<u64>, u64),
-    /// The highest CPU that it is pinned to.
+    /// The highest CPU that the VM is pinned to.
     CpuNumber(u32),
-    /// The highest NUMA node that it is bound to.
+    /// The highest NUMA node that the VM is bound to.
     NumaNode(u32),
     /// A network filter of libvirt.
     Filter(String),
-    /// A program that libvirt runs for it.
+    /// A program that libvirt runs for the VM.
     Program(String),
     /// A swtpm that can hand its state over on shared storage. That matters only for live migration.
     TpmMigration,
@@ -87,7 +87,7 @@ pub enum Need {
 }
 
 impl Need {
-    /// Whether it can start without this.
+    /// Whether only a live migration needs this. The VM can start without it.
     pub fn is_for_migration(&self) -> bool {
         matches!(self, Self::HostCpu | Self::TpmMigration)
     }
@@ -105,7 +105,7 @@ impl Need {
         }
     }
 
-    /// Its name in a sentence.
+    /// The need as the subject of a sentence.
     pub fn subject(&self) -> String {
         match self {
             Self::Path(Role::Disk, path) => format!("the disk {path}"),
@@ -137,7 +137,7 @@ impl Need {
         }
     }
 
-    /// How to meet it.
+    /// Advice on how to meet the need.
     pub fn fix(&self) -> &'static str {
         match self {
             Self::Path(_, path) if !path.contains('/') || path.starts_with('.') => "Give its absolute path",
@@ -188,14 +188,14 @@ impl Guest {
         self.needs.insert(Need::Path(role, path.to_owned()));
     }
 
-    /// Notes a file, a socket or a device. A name without a path is the hypervisor's to find.
+    /// Records a need for a file, a socket or a device. A name without a path is left to the hypervisor to find.
     pub(crate) fn need_file(&mut self, path: &str) {
         if path.starts_with('/') {
             self.need_path(Role::File, path);
         }
     }
 
-    /// Notes the folder of a file that the hypervisor makes.
+    /// Records a need for the folder of a file that the hypervisor creates.
     pub(crate) fn need_folder_of(&mut self, path: &str) {
         if let Some((folder, _)) = path.rsplit_once('/').filter(|(folder, _)| folder.starts_with('/')) {
             self.need_path(Role::OwnFolder, folder);
@@ -234,12 +234,12 @@ impl Guest {
         self.immovable.get_or_insert_with(|| reason.to_owned());
     }
 
-    /// Notes something that the hosts are not asked about.
+    /// Records a requirement that is not checked on the hosts.
     pub(crate) fn skip(&mut self, what: impl Into<String>) {
         self.unchecked.insert(what.into());
     }
 
-    /// The memory that it takes from its host's huge pages, in MiB.
+    /// The memory that the VM takes from its host's huge pages, in MiB.
     pub fn huge_pages_mib(&self) -> u64 {
         self.needs.iter().map(|need| if let Need::HugePages(_, mib) = need { *mib } else { 0 }).sum()
     }

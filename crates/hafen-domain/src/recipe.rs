@@ -1,4 +1,4 @@
-//! The definition of a new guest.
+//! Builds the definition of a new VM.
 
 use hafen_cib::xml::escaped_value as escaped;
 use hafen_vm::check_name;
@@ -8,15 +8,15 @@ use crate::{Guest, Hypervisor, Sizes};
 
 /// Disks are named by one letter, and one is kept for the CD.
 const DISKS_MAXIMUM: usize = 24;
-/// Free slots for devices that are plugged while it runs.
+/// Free slots for hot-plugged devices.
 const SPARE_PORTS: usize = 8;
 
-/// Random bits, from which a guest's UUID and MAC addresses are made.
+/// Random bits from which a VM's UUID and MAC addresses are derived.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Identities(pub u128);
 
 impl Identities {
-    /// Of version 4.
+    /// Returns a version 4 UUID.
     pub fn uuid(self) -> String {
         let digits = format!("{:032x}", self.0);
         format!(
@@ -35,12 +35,10 @@ impl Identities {
     }
 }
 
-/// What `hafen vm create` is told.
+/// The options of `hafen vm create`.
 #[derive(Debug, Clone, Default)]
 pub struct Recipe {
-    /// Its name.
     pub name: String,
-    /// How large it is.
     pub sizes: Sizes,
     /// A CD image, booted while the first disk is empty.
     pub iso: Option<String>,
@@ -48,9 +46,9 @@ pub struct Recipe {
     pub bridges: Vec<String>,
     /// A kernel for direct boot.
     pub kernel: Option<String>,
-    /// Its initrd.
+    /// The kernel's initrd.
     pub initrd: Option<String>,
-    /// Its command line.
+    /// The kernel's command line.
     pub append: Option<String>,
     /// A file that logs the serial port.
     pub serial: Option<String>,
@@ -59,7 +57,8 @@ pub struct Recipe {
 }
 
 impl Recipe {
-    /// The definition. `disks` are paths with their formats. `has_hardware`: the hosts' CPUs can run guests.
+    /// Builds the definition. `disks` are paths with their formats. `has_hardware` is whether the hosts have hardware
+    /// virtualization.
     pub fn guest(
         &self,
         hypervisor: Hypervisor,

@@ -1,7 +1,7 @@
-//! Everything in libvirt's domain XML that refers to the host, element by element as in libvirt's schema.
+//! Finds everything in libvirt's domain XML that refers to the host, element by element as in libvirt's schema.
 //!
-//! Each reference becomes a need that the hosts are asked about, a claim that no other VM may have, or an entry in the list of what is not
-//! checked. An element that is unknown here is listed as not checked too.
+//! Each reference becomes a need that is checked on the hosts, a claim that no other VM may have, or an entry in the list of
+//! unchecked items. An unknown element is listed as unchecked too.
 
 use hafen_cib::Element;
 
@@ -13,12 +13,12 @@ const NVRAM_FOLDER: &str = "/var/lib/libvirt/qemu/nvram";
 const TPM_FOLDER: &str = "/var/lib/libvirt/swtpm";
 /// libvirt makes a folder for each run of a domain below these.
 const LIBVIRT_FOLDERS: [&str; 3] = ["/var/lib/libvirt/qemu/", "/run/libvirt/", "/var/run/libvirt/"];
-/// How the names begin that libvirt gives to network devices. It ignores them in a definition.
+/// The prefixes of the names that libvirt generates for network devices. It ignores such names in a definition.
 const GENERATED_NAMES: [&str; 4] = ["vnet", "vif", "macvtap", "macvlan"];
 /// The elements of a domain that take nothing from the host.
 const PORTABLE: &str = "name uuid genid title description metadata memory currentMemory maxMemory memtune vcpus iothreads iothreadids \
     defaultiothread clock pm perf on_poweroff on_reboot on_crash on_lockfailure bootloader_args keywrap idmap devices";
-/// The same for devices.
+/// The devices that take nothing from the host.
 const PORTABLE_DEVICES: &str =
     "controller sound hub memballoon watchdog panic iommu redirfilter nvram crypto";
 /// The image formats with which QEMU refuses a migration.
@@ -79,7 +79,7 @@ fn boot(os: Element<'_>, guest: &mut Guest) {
     if guest.nvram.is_none() && is_uefi && attribute(os, "loader", "stateless") != Some("yes") {
         guest.nvram = Some(format!("{NVRAM_FOLDER}/{}_VARS.fd", guest.name));
     }
-    // The file is made at the first start.
+    // Only the folder must exist: the file is created at the first start.
     match guest.nvram.clone().as_deref().map(|path| (path, path.rsplit_once('/'))) {
         Some((path, Some((folder, _)))) if path.starts_with('/') => guest.need_path(Role::Uefi, folder),
         Some((other, _)) => guest.skip(format!("the UEFI variables {other}")),
@@ -106,7 +106,7 @@ fn boot(os: Element<'_>, guest: &mut Guest) {
 
 fn cpu(cpu: Element<'_>, domain: Element<'_>, guest: &mut Guest) {
     let is_custom = matches!(cpu.attribute("mode"), None | Some("custom"));
-    // These models run anywhere, although libvirt lists features of them that many CPUs lack.
+    // The `qemu` models run anywhere, although libvirt lists features for them that many CPUs lack.
     let is_special = text_of(cpu, "model").is_some_and(|model| !model.starts_with("qemu"));
     if !is_custom {
         guest.needs.insert(Need::HostCpu);
@@ -223,7 +223,7 @@ fn other_device(device: Element<'_>, name: &str, kind: &str, guest: &mut Guest) 
         }
         ("rng", Some(backend), _) => guest.need_file(backend.text().trim()),
         ("memory", _, Some(source)) => {
-            // The file of an NVDIMM is its content.
+            // The file of an NVDIMM holds its content, like a disk.
             match text_of(source, "path") {
                 Some(path) if path.starts_with("/dev/") => guest.pass_through("NVDIMM"),
                 path => path.into_iter().for_each(|path| guest.need_path(Role::Disk, &path)),
@@ -310,7 +310,7 @@ fn interface(card: Element<'_>, kind: &str, guest: &mut Guest) {
     }
 }
 
-/// A Unix socket that QEMU makes or connects to.
+/// Records a Unix socket that QEMU creates or connects to.
 fn endpoint(path: Option<&str>, is_server: bool, guest: &mut Guest) {
     match path.filter(|path| !LIBVIRT_FOLDERS.iter().any(|folder| path.starts_with(folder))) {
         Some(path) if is_server => {
@@ -322,7 +322,7 @@ fn endpoint(path: Option<&str>, is_server: bool, guest: &mut Guest) {
     }
 }
 
-/// The host's end of a character device.
+/// Records the host's end of a character device.
 fn stream(device: Element<'_>, kind: &str, guest: &mut Guest) {
     attribute(device, "log", "file").into_iter().for_each(|path| guest.need_folder_of(path));
     for source in device.children_named("source") {

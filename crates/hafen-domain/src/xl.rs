@@ -26,7 +26,7 @@ pub(crate) fn option<'a>(specification: &'a str, name: &str) -> Option<&'a str> 
         .find_map(|part| Some(part.trim().strip_prefix(name)?.trim_start().strip_prefix('=')?.trim()))
 }
 
-/// In either syntax of xl-disk-configuration(5). Nothing for an empty drive.
+/// Parses a disk in either syntax of xl-disk-configuration(5). `None` for an empty drive.
 fn disk(specification: &str) -> Option<Disk> {
     let (head, last) = specification.split_once("target=").unwrap_or((specification, ""));
     let flags = ["cdrom", "discard", "no-discard", "direct-io-safe", "trusted", "untrusted"];
@@ -126,7 +126,7 @@ pub(crate) fn cloned(
         .into_text()
 }
 
-/// Disks and CDs by target. A source is without its script or backend, which `xl` does not always list.
+/// Returns disks and CDs by target. Sources omit their script or backend, which `xl` does not always list.
 fn drives(disks: impl Iterator<Item = Disk>) -> Hardware {
     Hardware(
         disks
@@ -154,7 +154,8 @@ impl Guest {
         Ok(Followed { definition: self.with_xl_changes(running, baseline, &now)?, baseline: now })
     }
 
-    /// The disks and CDs on which this definition and its running domain last agreed. At first, those of the definition.
+    /// Returns the disks and CDs on which this definition and its running domain last matched. Without `before`, it starts from
+    /// those of the definition.
     pub fn agreed_xl(&self, running: &[String], before: Option<Hardware>) -> Hardware {
         let (own, now) = (drives(self.disks.iter().cloned()), running_drives(running));
         let mut agreed = before.unwrap_or_else(|| own.clone());
@@ -163,8 +164,8 @@ impl Guest {
         agreed
     }
 
-    /// This followed definition with the domain's other changes: those of CDs, and those from before its baseline.
-    /// A disk that the domain was never seen with may be an edit, so its loss is refused.
+    /// Returns this definition, which is already followed, with the domain's remaining changes: those of CDs, and those from
+    /// before its baseline. A disk that the domain was never seen with may be an edit, so dropping it is refused.
     pub fn accepting_xl(&self, running: &[String], agreed: &Hardware) -> Result<Self, String> {
         let new = self.with_xl_changes(running, agreed, &running_drives(running))?;
         match self.disks.iter().find(|disk| disk.role != Role::Iso && !new.disks.contains(disk)) {
@@ -177,7 +178,8 @@ impl Guest {
         }
     }
 
-    /// Takes the drives that differ between two states from the running domain. Each keeps its place, since the first one boots.
+    /// Copies from the running domain the drives that differ between two states. Each keeps its position, since the first one
+    /// boots.
     fn with_xl_changes(&self, running: &[String], before: &Hardware, now: &Hardware) -> Result<Self, String> {
         if before == now {
             return Ok(self.clone());
@@ -194,7 +196,8 @@ impl Guest {
         self.with_xl_disks(&kept.chain(added).map(str::to_owned).collect::<Vec<_>>())
     }
 
-    /// This guest of xl with the disks of a running one, given as specifications. Those that are the same keep their wording.
+    /// Returns this xl definition with the disks of a running domain, given as specifications. Unchanged disks keep their
+    /// original text.
     pub fn with_xl_disks(&self, running: &[String]) -> Result<Self, String> {
         let config = XlConfig::parse(&self.text);
         let key = |one: &str| {

@@ -21,7 +21,7 @@ const DEVICES: [(&str, &str); 6] = [
     ("iomem", "I/O memory"),
     ("irqs", "interrupt"),
 ];
-/// The keys that refer to something that the hosts are not asked about.
+/// The keys that refer to something that is not checked on the hosts.
 const UNCHECKED: &str = "seclabel init_seclabel device_model_stubdomain_seclabel vtpm pvcalls channel vdispl vsnd vkb virtio cpuid \
     device_model_args device_model_args_pv device_model_args_hvm device_model_user display";
 
@@ -85,7 +85,7 @@ fn network_card(card: &str, guest: &mut Guest) {
         (None | Some("vif-bridge"), Some(bridge)) => {
             guest.needs.insert(Need::Bridge(bridge.to_owned()));
         }
-        // VLANs follow the name.
+        // VLAN ids follow the bridge's name.
         (Some("vif-openvswitch"), Some(bridge)) => {
             guest.needs.extend(bridge.split(['.', ':']).next().map(|name| Need::Bridge(name.to_owned())));
         }
@@ -107,7 +107,7 @@ fn network_card(card: &str, guest: &mut Guest) {
     }
 }
 
-/// A list such as `0-3,^2,nodes:1`.
+/// Records the needs of a pinning list such as `0-3,^2,nodes:1`.
 fn pinning(list: &str, guest: &mut Guest) {
     let (nodes, cpus): (Vec<&str>, Vec<&str>) =
         list.split(',').map(str::trim).partition(|part| part.starts_with("node"));

@@ -1,26 +1,26 @@
-//! The command lines of Pacemaker's tools: options from a table, in the order in which they were given, with the texts that scripts know.
+//! Command-line parser for Pacemaker's tools. It reads options from a table, keeps their order, and uses the error texts that
+//! scripts expect.
 
-/// What follows an option.
+/// Whether an option takes a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operand {
-    /// Nothing.
+    /// No value.
     None,
-    /// A value, with its name in the help.
+    /// A required value, with its name in the help.
     Required(&'static str),
-    /// A value if the next word is none of the options.
+    /// An optional value. The next word is taken unless it begins with `-`.
     Optional(&'static str),
 }
 
 /// An option of an applet.
 #[derive(Clone, Copy, Debug)]
 pub struct OptionSpec {
-    /// The letter; applets know options by it.
+    /// The short option, by which applets identify the option.
     pub letter: char,
     /// The long name.
     pub name: &'static str,
-    /// What follows it.
     pub operand: Operand,
-    /// Its meaning; empty for one that is only taken for the sake of old scripts.
+    /// Help text. Empty for an option that is accepted only for compatibility with old scripts.
     pub help: &'static str,
 }
 
@@ -34,19 +34,19 @@ pub const fn valued(letter: char, name: &'static str, value: &'static str, help:
     OptionSpec { letter, name, operand: Operand::Required(value), help }
 }
 
-/// An option that is only taken for the sake of old scripts.
+/// An option that is accepted only for compatibility with old scripts, and hidden from the help.
 pub const fn old(letter: char, name: &'static str, operand: Operand) -> OptionSpec {
     OptionSpec { letter, name, operand, help: "" }
 }
 
-/// The letter of `--output-as`, which has none.
+/// Placeholder letter for `--output-as`, which has no short option.
 pub const OUTPUT_AS: char = '\u{1}';
-/// The letter of `--output-to`, which has none.
+/// Placeholder letter for `--output-to`.
 pub const OUTPUT_TO: char = '\u{2}';
-/// The letter of `--score`, which has none.
+/// Placeholder letter for `--score`.
 pub const SCORE: char = '\u{3}';
 
-/// The letter of `--tolerance`, which has none.
+/// Placeholder letter for `--tolerance`.
 pub const TOLERANCE: char = '\u{4}';
 
 const HELP: OptionSpec = flag('h', "help", "This text");
@@ -62,24 +62,23 @@ const COMMON: [OptionSpec; 5] = [
 
 /// An applet's command line.
 pub struct Spec {
-    /// The applet's name.
     pub name: &'static str,
-    /// What it does, in a sentence.
+    /// A one-sentence description.
     pub about: &'static str,
-    /// Its own options.
+    /// The options in addition to the common ones.
     pub options: &'static [OptionSpec],
-    /// What the help ends with.
+    /// The text at the end of the help.
     pub examples: &'static str,
 }
 
-/// What was given, in order.
+/// A parsed command line.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Given {
-    /// Letters with their values.
+    /// Option letters with their values, in the order given.
     pub options: Vec<(char, Option<String>)>,
-    /// Words that belong to no option.
+    /// Positional arguments.
     pub words: Vec<String>,
-    /// Letters whose value stood right behind them.
+    /// Short options whose value was attached without a space, as in `-nx`.
     pub attached: Vec<(char, String)>,
 }
 
@@ -89,7 +88,7 @@ impl Given {
         self.options.iter().any(|(given, _)| *given == letter)
     }
 
-    /// Whether the help is asked for: an applet may have a `-h` of its own, with a value.
+    /// Whether help was requested. A `-h` with a value is an applet's own option, and does not count.
     pub fn asks_for_help(&self) -> bool {
         self.options.iter().any(|(given, value)| *given == 'h' && value.is_none())
     }
@@ -111,7 +110,7 @@ impl Spec {
         self.options.iter().chain(&COMMON)
     }
 
-    /// Takes a command line apart; `words` without the program's name. The error is what follows `NAME: `.
+    /// Parses a command line without the program name. The error is the text to print after `NAME: `.
     pub fn parse(&self, words: &[String]) -> Result<Given, String> {
         parse(self.all(), words)
     }
@@ -136,10 +135,11 @@ impl Spec {
     }
 }
 
-/// Takes a command line apart by a table of options. What follows a question for help is not looked at.
+/// Parses a command line with a table of options. Words after a help option are ignored.
 ///
 /// # Errors
-/// An option that there is not, or one that lacks its value: a sentence.
+///
+/// A message about an unknown option or a missing value.
 pub fn parse<'s>(
     options: impl Iterator<Item = &'s OptionSpec> + Clone,
     words: &[String],
@@ -160,7 +160,7 @@ pub fn parse<'s>(
                 None => return Err(format!("Unknown option --{name}")),
             };
             let value = match (spec.operand, inline) {
-                // As Pacemaker's tools have it, whatever stands there.
+                // A value given to a flag is ignored, as in Pacemaker's tools.
                 (Operand::None, Some(_)) => None,
                 (_, Some(value)) => Some(value),
                 (operand, None) => {
@@ -210,7 +210,7 @@ fn parse_letters<'a, 's>(
     Ok(())
 }
 
-/// A value from the next word. `None` when one is needed and there is none.
+/// Takes an option's value from the next word. Returns `None` if a required value is missing.
 fn take<'a>(
     operand: Operand,
     rest: &mut std::iter::Peekable<impl Iterator<Item = &'a String>>,
@@ -222,7 +222,7 @@ fn take<'a>(
     }
 }
 
-/// An option and its meaning in two columns within 80.
+/// Formats an option and its help text in two columns, wrapped at 80 characters.
 pub fn aligned(head: &str, help: &str) -> String {
     const MARGIN: usize = 28;
     const COLUMNS: usize = 80;

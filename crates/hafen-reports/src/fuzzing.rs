@@ -1,21 +1,21 @@
-//! The body of the fuzz target over the whole of reading, planning and printing, which the ordinary tests run as well.
+//! The body of the fuzz target for reading, planning and printing. The ordinary tests run it too.
 
 use hafen_cib::{Cib, Document, schema, upgrade};
 use hafen_scheduler::{Problem, lint, schedule};
 
 use crate::crm_simulate::{self, Arguments};
 
-/// When a fuzzed cluster lives, unless its CIB says otherwise.
+/// The current time, unless the CIB sets its own.
 const NOW: u64 = 1_700_000_000;
 
-/// Takes an input through everything that `crm_simulate` does. Panics if a promise is broken: every plan is sound, what is
-/// written can be read again, the same input leads to the same output, and where a plan leads can be planned for again.
+/// Runs an input through all of `crm_simulate`. Panics unless these properties hold: every plan is well-formed, the output parses
+/// again, the same input gives the same output, and the resulting CIB can be planned for.
 pub fn run(input: &[u8]) {
     let Ok(document) = Document::parse_bytes(input) else { return };
     let Ok(mut cib) = Cib::from_document(document) else { return };
     check_plan(&cib);
     play(&cib, &["-S", "-s", "-U", "-A", "-c", "-a"]);
-    // What its schema refuses must not bring the scheduler down either.
+    // A CIB that violates its schema must not crash the scheduler either.
     let root = cib.root().node();
     cib.document_mut().set_attribute(root, "validate-with", "none");
     let host = cib.configured_nodes().next().map_or("host1", |node| node.uname()).to_owned();
@@ -66,7 +66,8 @@ fn play(cib: &Cib, switches: &[&str]) {
     }
 }
 
-/// What drives a plan relies on its form. That nothing starts before its stop holds where an id means one resource.
+/// Checks that the plan is well-formed, which its driver relies on. A start before its stop is tolerated in an invalid CIB, where
+/// one ID may name several resources.
 fn check_plan(cib: &Cib) {
     let mut problems = lint(&schedule(cib, NOW));
     problems.retain(|problem| !matches!(problem, Problem::StartsBeforeStop(_)) || is_valid(cib));

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use hafen_cib::xml::{escaped_value, is_name, push_escaped_value};
 use hafen_scheduler::{Action, ActionKind, Plan, ResourceRef};
 
-/// A plan as the XML of a transition graph. `recheck_by` is the absolute time of `Plan::recheck_after`, where it should be told.
+/// Returns a plan as transition graph XML. `recheck_by` is `Plan::recheck_after` as an absolute time, or `None` to omit it.
 #[must_use]
 pub fn graph_xml(plan: &Plan, transition_id: u64, recheck_by: Option<u64>) -> String {
     let mut text = String::new();
@@ -39,7 +39,7 @@ pub fn graph_xml(plan: &Plan, transition_id: u64, recheck_by: Option<u64>) -> St
 }
 
 fn outside(plan: &Plan, id: u32) -> Option<&Action> {
-    // Their numbers follow each other.
+    // These actions have consecutive IDs.
     let at = id.checked_sub(plan.outside.first()?.id)?;
     plan.outside.get(usize::try_from(at).ok()?)
 }
@@ -68,7 +68,7 @@ fn synapse(plan: &Plan, text: &mut String, number: usize, action: &Action) {
     text.push_str("  </synapse>\n");
 }
 
-/// An action with all that its plan says of it; without the plan, as an input names it.
+/// Writes an action: in full if `plan` is given, and otherwise in the short form of an input.
 fn element(text: &mut String, action: &Action, plan: Option<&Plan>) {
     let (tag, resource) = match &action.kind {
         ActionKind::Resource { resource, .. } => ("rsc_op", Some(resource)),
@@ -124,7 +124,7 @@ fn element(text: &mut String, action: &Action, plan: Option<&Plan>) {
     let _ = writeln!(text, "      </{tag}>");
 }
 
-/// Whether an attribute can have this name: parameters may be called what is none in XML.
+/// Whether `name` is a valid XML attribute name. A parameter's name need not be one.
 fn can_be_named(name: &str) -> bool {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-' | b'.');
     let begins = name.as_bytes().first().is_some_and(|first| first.is_ascii_alphabetic() || *first == b'_');

@@ -1,10 +1,11 @@
-//! What moves and bans left behind, as `crm_mon` ends with it.
+//! Lists the constraints that moves and bans left behind, at the end of the output of `crm_mon`.
 
 use hafen_cib::Cib;
 use hafen_scheduler::date::Seconds;
 use hafen_scheduler::leftovers;
 
-/// The section that `crm_mon` ends with: each of them in a line, or nothing at all. Where a resource is named, only its own.
+/// Returns the section with one line for each leftover constraint, or an empty string if there is none. `resource` limits it to
+/// one resource.
 #[must_use]
 pub fn leftovers_section(cib: &Cib, now: u64, resource: Option<&str>) -> String {
     let now: Seconds = i64::try_from(now).unwrap_or(i64::MAX);

@@ -1,4 +1,5 @@
-//! pure: what `crm_mon`, `crm_simulate` and `crm_resource` print about a cluster. The scheduler judges; here is how it is told.
+//! Pure. Formats what `crm_mon`, `crm_simulate` and `crm_resource` print about a cluster. The scheduler makes the decisions, and
+//! this crate only presents them.
 
 pub mod command_line;
 pub mod crm_simulate;
@@ -16,12 +17,10 @@ pub use leftovers::leftovers_section;
 pub use scores::score_text;
 pub use status::{AgentCall, Inquiry, MonitorView, Sections, Told};
 
-/// For whom a text is written.
+/// The output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Format {
-    /// For people.
     #[default]
     Text,
-    /// For programs.
     Xml,
 }

@@ -1,14 +1,14 @@
-//! What `crm_simulate -s` and `-U` tell: the scores by which resources are placed, and the capacities that they use.
+//! The output of `crm_simulate -s` and `-U`: the assignment scores of resources, and their utilization.
 
 use std::fmt::Write as _;
 
 use hafen_cib::xml::escaped_value;
 use hafen_scheduler::{ScoreRow, score};
 
-/// The step at which a node's capacity is used.
+/// The name of the Pacemaker function that is printed in utilization lines.
 const USED_BY: &str = "pcmk__assign_resource";
 
-/// A line of the scores, as text.
+/// Formats a row of scores as text.
 #[must_use]
 pub fn score_text(row: &ScoreRow) -> String {
     let (mut text, amounts) = match row {
@@ -31,7 +31,7 @@ pub fn score_text(row: &ScoreRow) -> String {
     text
 }
 
-/// The same as an element, with lines and indentation.
+/// Formats a row of scores as an indented XML element.
 pub(crate) fn score_xml(row: &ScoreRow) -> String {
     let (head, name, amounts): (_, _, &[_]) = match row {
         ScoreRow::Assignment { function, resource, node, score } => (

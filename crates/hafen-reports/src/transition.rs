@@ -1,4 +1,4 @@
-//! What a transition does to each node and resource, one line each, with the reason: `Transition Summary:`.
+//! The `Transition Summary:` section, with one line for each change of a node or resource, and its reason.
 
 use std::fmt::Write as _;
 
@@ -7,12 +7,12 @@ use hafen_scheduler::cluster::{Change, Cluster, NodeChange, Role};
 use crate::Format;
 use crate::xml::XmlWriter;
 
-/// Whether the roles of a change are told: not where something just runs, or will.
+/// Whether a change is shown with its roles. A plain `Started` role is omitted.
 fn has_roles(change: &Change) -> bool {
     change.role > Role::Started || change.next_role > Role::Unpromoted
 }
 
-/// The columns are never narrower than this.
+/// Minimum width of the columns.
 const LEAST_WIDTH: usize = 5;
 
 /// The summary of a planned transition, as a whole section: `Transition Summary:`, or `<actions>`.
@@ -25,7 +25,7 @@ pub(crate) fn transition_summary(cluster: &Cluster<'_>, format: Format) -> Strin
     }
 }
 
-/// A guest is named with its machine, whose stop is its fencing.
+/// Returns a node's name. A guest node also names its VM resource, because stopping that fences it.
 fn node_name(cluster: &Cluster<'_>, change: &NodeChange) -> String {
     let name = &cluster.node(change.node).uname;
     match cluster.machine_of(change.node) {
@@ -71,7 +71,7 @@ fn summary_text(cluster: &Cluster<'_>, nodes: &[NodeChange], changes: &[Change])
     text
 }
 
-/// Between which nodes and roles.
+/// Describes the source and target nodes and roles of a change.
 fn detail(cluster: &Cluster<'_>, change: &Change) -> String {
     let name = |node| cluster.node(node).uname.as_str();
     let (role, next_role) = (change.role.name(), change.next_role.name());

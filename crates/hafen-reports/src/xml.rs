@@ -1,4 +1,4 @@
-//! Indented XML, as Pacemaker's tools print it: two blanks a level, elements without children closed at once.
+//! Writes XML as Pacemaker's tools do: indented by two spaces, with self-closing empty elements.
 
 use hafen_cib::xml::escaped_value;
 
@@ -7,7 +7,7 @@ use hafen_cib::xml::escaped_value;
 pub(crate) struct XmlWriter {
     text: String,
     open: Vec<&'static str>,
-    /// The last start tag still lacks its end.
+    /// Whether the last start tag still lacks its `>`.
     unfinished: bool,
 }
 
@@ -43,7 +43,7 @@ impl XmlWriter {
         self.text.push('"');
     }
 
-    /// Adds a yes or no.
+    /// Adds a boolean attribute.
     pub(crate) fn flag(&mut self, name: &str, value: bool) {
         self.attribute(name, if value { "true" } else { "false" });
     }
@@ -61,7 +61,7 @@ impl XmlWriter {
         }
     }
 
-    /// The text; what is still open is closed.
+    /// Closes all open elements and returns the text.
     pub(crate) fn finish(mut self) -> String {
         while !self.open.is_empty() {
             self.close();

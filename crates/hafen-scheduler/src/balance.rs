@@ -1,4 +1,4 @@
-//! Live migrations that even out the hosts' memory and CPUs.
+//! Proposes live migrations that even out the hosts' memory and CPU usage.
 
 use std::collections::BTreeSet;
 
@@ -8,37 +8,34 @@ use crate::capacity::{Amounts, CPU, HostLoad, MEMORY, Planned, add};
 use crate::playing::carried_out;
 use crate::settle::PLANS_MAXIMUM;
 
-/// So many moves are proposed at a time.
+/// Limit of moves in one proposal.
 pub const MOVES_MAXIMUM: usize = 20;
-/// So many are tried out.
+/// Limit of moves that are simulated.
 const TRIES_MAXIMUM: usize = 100;
-/// Hosts whose shares differ by less are even, in percentage points.
+/// Two hosts count as balanced if their usage differs by fewer percentage points than this.
 const TOLERANCE_PERCENT: i64 = 10;
 const KINDS: [(&str, &str); 2] = [(MEMORY, "memory"), (CPU, "CPUs")];
 
-/// A move.
+/// A proposed move of a resource between two hosts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Shift {
-    /// What moves.
     pub resource: String,
-    /// From where.
     pub from: String,
-    /// Where to.
     pub to: String,
-    /// What it gains.
+    /// Description of how the move changes the usage of both hosts.
     pub reason: String,
 }
 
-/// What is proposed.
+/// A proposal for balancing the hosts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Balance {
-    /// In the order in which they are made.
+    /// The moves, in execution order.
     pub moves: Vec<Shift>,
-    /// What would have helped, but cannot move live and alone, or would not stay.
+    /// Resources whose move would help, but that cannot migrate live without other changes, or would not stay on the target.
     pub immovable: BTreeSet<String>,
 }
 
-/// How much of a kind is used, in millionths.
+/// Returns the used share of a host's memory or CPUs, in millionths.
 fn share(host: &HostLoad, kind: &str) -> i64 {
     let amount = |amounts: &Amounts| amounts.get(kind).copied().unwrap_or(0);
     amount(&host.used)
@@ -48,7 +45,8 @@ fn share(host: &HostLoad, kind: &str) -> i64 {
         .clamp(0, 1 << 28)
 }
 
-/// How much more even two hosts are after a move, and that in words.
+/// Returns how much a move improves the balance of two hosts, with a description. Returns `None` if it does not help or does not
+/// fit.
 fn gain(from: &HostLoad, to: &HostLoad, needs: &Amounts) -> Option<(i64, String)> {
     let percent = |host, kind| (share(host, kind) + 5000) / 10_000;
     let (kind, word) = KINDS.into_iter().max_by_key(|(kind, _)| share(from, kind) - share(to, kind))?;
@@ -72,7 +70,8 @@ fn gain(from: &HostLoad, to: &HostLoad, needs: &Amounts) -> Option<(i64, String)
     })
 }
 
-/// All moves that help, the best first.
+/// Returns all moves that help, best first. Each comes with its negated gain, and with whether the resource may migrate to that
+/// host.
 fn candidates(cib: &Cib, now: u64) -> Vec<(i64, bool, Shift)> {
     let Planned { cluster, hosts, .. } = Planned::of(cib, now, false);
     let mut found = Vec::new();
@@ -94,7 +93,7 @@ fn candidates(cib: &Cib, now: u64) -> Vec<(i64, bool, Shift)> {
     found
 }
 
-/// The cluster after a move, if nothing else happens and it needs no constraint to stay.
+/// Returns the CIB after a move, or `None` if the move causes other actions or needs a constraint to last.
 fn moved(cib: &Cib, now: u64, shift: &Shift) -> Option<Cib> {
     const ID: &str = "balance-trial";
     let mut with = cib.clone();
@@ -116,7 +115,7 @@ fn moved(cib: &Cib, now: u64, shift: &Shift) -> Option<Cib> {
     effects(&after).is_empty().then_some(after)
 }
 
-/// Proposes moves, at most one for each resource. `allowed` is asked about those that the scheduler would make.
+/// Proposes moves, at most one for each resource. `allowed` can veto each move that the scheduler would make.
 pub fn balance(cib: &Cib, now: u64, mut allowed: impl FnMut(&Shift) -> bool) -> Balance {
     let (mut cib, mut balance) = (carried_out(cib, now, PLANS_MAXIMUM), Balance::default());
     let mut tried = BTreeSet::new();

@@ -1,4 +1,4 @@
-//! How long it takes until everything runs again after the loss of a host, from the settings and from what was seen.
+//! Estimates the recovery time after the loss of a host, from the configured timeouts and the measured durations.
 
 use std::collections::BTreeMap;
 
@@ -12,59 +12,56 @@ use crate::model::Task;
 use crate::plan::{Action, ActionKind, Plan};
 use crate::run::{Options, schedule, unpack};
 
-/// What the CIB does not know: when a loss is noticed, and how long fencing took so far. All times in milliseconds.
+/// Timings that are not in the CIB: how long it takes to detect a loss, and how long past fencings took. All are in milliseconds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Timings {
-    /// After how long without a token the ring is broken (with what the number of hosts adds).
+    /// Corosync's token timeout, including the increase for the number of hosts.
     pub token_ms: u64,
-    /// How long the hosts then take at most to agree on a new ring.
+    /// Corosync's consensus timeout: the longest that the hosts then take to agree on a new ring.
     pub consensus_ms: u64,
-    /// How much later than the others a lost host knows that it has no quorum; 0 without a quorum device.
+    /// Delay with which a lost host learns that it has no quorum, relative to the others; 0 without a quorum device.
     pub quorum_known_ms: u64,
-    /// How long a whole fencing of a host took when it last succeeded, by its name.
+    /// Total duration of the last successful fencing of each host, by host name.
     pub fencing_seen_ms: BTreeMap<String, u64>,
 }
 
-/// What a part of the time is spent on.
+/// The kind of a part of the recovery time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PartKind {
-    /// Noticing that the host is lost.
+    /// Detecting the loss of the host.
     Detection,
-    /// Noticing that a remote node or guest node does not answer.
+    /// Detecting that a remote node or guest node does not respond.
     Monitor,
-    /// Waiting before the shot, so that two hosts do not shoot each other.
+    /// The delay before fencing, which keeps two hosts from fencing each other.
     FencingDelay,
-    /// The fence devices.
+    /// Running the fence devices.
     Fencing,
-    /// Stopping something that has to stop first.
+    /// Stopping a resource that must stop first.
     Stop,
-    /// Starting, promoting or moving in a resource.
+    /// Starting or promoting a resource, or receiving its migration.
     Start,
     /// Any other step.
     Other,
 }
 
-/// A part of the time.
+/// A part of the recovery time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Part {
-    /// What it is spent on.
     pub kind: PartKind,
     /// The resource, device or mechanism.
     pub what: String,
-    /// The setting that bounds it.
+    /// The setting that limits the duration.
     pub setting: String,
-    /// Milliseconds.
     pub duration_ms: u64,
-    /// Whether the duration was seen; otherwise it is what the settings allow.
+    /// Whether the duration was measured. Otherwise it is derived from the settings.
     pub seen: bool,
 }
 
-/// Parts, one after the other.
+/// A sequence of parts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Path {
-    /// Their sum in milliseconds.
+    /// Sum of the parts' durations.
     pub total_ms: u64,
-    /// The parts in their order.
     pub parts: Vec<Part>,
 }
 
@@ -74,51 +71,50 @@ impl Path {
         Path { total_ms, parts }
     }
 
-    /// The part that takes longest; of equal ones the first.
+    /// Returns the longest part, or the first of several equally long ones.
     #[must_use]
     pub fn largest(&self) -> Option<&Part> {
         self.parts.iter().rev().max_by_key(|part| part.duration_ms)
     }
 }
 
-/// When a resource of the lost host runs again.
+/// The time until a resource of the lost host runs again.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recovery {
-    /// The resource.
     pub resource: String,
     /// The host where it starts.
     pub host: String,
-    /// The time to expect: what was seen where something was seen, else what the settings allow.
+    /// The expected time. It uses measured durations where they exist, and the configured limits elsewhere.
     pub expected: Path,
-    /// The longest that the settings allow if everything succeeds at the last moment.
+    /// The longest time that the settings allow, if every step succeeds at the last moment.
     pub worst: Path,
 }
 
 /// The time to recovery after the loss of a host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Budget {
-    /// The host that is lost.
+    /// The lost host.
     pub host: String,
-    /// The resources that run again, the slowest (by the expected time) first.
+    /// The recovered resources, the longest expected time first.
     pub recoveries: Vec<Recovery>,
-    /// What makes the figures void or incomplete, in words.
+    /// Descriptions of the problems that make the estimate invalid or incomplete.
     pub gaps: Vec<String>,
 }
 
 impl Budget {
-    /// The slowest recovery.
+    /// Returns the slowest recovery.
     #[must_use]
     pub fn longest(&self) -> Option<&Recovery> {
         self.recoveries.first()
     }
 }
 
-/// Computes the time to recovery after the loss of a host. `None`: the CIB knows no such host. `now` is in seconds
-/// since 1970.
+/// Computes the time to recovery after the loss of a host. Returns `None` if the CIB has no such host. `now` is in seconds since
+/// 1970.
 ///
-/// The host is lost in a copy of the CIB; what the scheduler plans then says what waits for what, and the longest chain
-/// of steps is the time. For a remote node or guest node the plan begins when it is off.
-/// Bounds on how much runs at a time (`batch-limit`, `migration-limit`, load) are not counted.
+/// The scheduler plans for a copy of the CIB in which the host is lost. The longest chain of dependent actions gives the time.
+/// For a remote node or guest node, the plan begins once the node is off. Concurrency limits (`batch-limit`, `migration-limit`,
+/// load) are ignored.
 #[must_use]
 pub fn budget(cib: &Cib, now: u64, host: &str, timings: &Timings) -> Option<Budget> {
     let listed = cib.configured_nodes().map(|node| node.uname()).find(|name| name.eq_ignore_ascii_case(host));
@@ -157,7 +153,7 @@ pub fn budget(cib: &Cib, now: u64, host: &str, timings: &Timings) -> Option<Budg
         let (ActionKind::Resource { resource, task, .. }, Some(node)) = (&action.kind, &action.node) else {
             continue;
         };
-        // A fence device is used whether it is started or not.
+        // A fence device is usable whether or not it is started.
         if !matches!(task.as_str(), "start" | "promote") || resource.class == "stonith" {
             continue;
         }
@@ -181,7 +177,8 @@ pub fn budget(cib: &Cib, now: u64, host: &str, timings: &Timings) -> Option<Budg
     Some(Budget { host: uname.to_owned(), recoveries, gaps })
 }
 
-/// How long the connection's monitor needs to find that a node does not answer; and the stop of its machine, if it is a guest.
+/// Returns the time that the connection's monitor needs to detect an unresponsive node. For a guest node, also returns the time
+/// to stop its VM or container.
 fn unanswered(cib: &Cib, now: u64, name: &str, gaps: &mut Vec<String>) -> Option<(Vec<Part>, Option<Part>)> {
     let mut cluster = unpack(cib, i64::try_from(now).ok()?, Options::default());
     let node = cluster.node_by_name(name)?;
@@ -215,7 +212,7 @@ fn setting_part(kind: PartKind, what: &str, setting: &str, duration_ms: u64) -> 
     Part { kind, what: what.to_owned(), setting: setting.to_owned(), duration_ms, seen: false }
 }
 
-/// The fencing of one host.
+/// The expected and worst-case parts of fencing one host.
 #[derive(Default)]
 struct Fencing {
     expected: Vec<Part>,
@@ -277,7 +274,7 @@ impl Fencing {
         } else if levels.is_empty() {
             gaps.push(format!("no fence device shoots {uname}: what it ran is not recovered at all"));
         } else if let Some(&seen_ms) = timings.fencing_seen_ms.get(uname) {
-            // What was seen holds the devices' delays too, but not that of the cluster.
+            // The measured time includes the devices' delays, but not `priority-fencing-delay`.
             expected.retain(|part| part.what == "priority-fencing-delay");
             expected.push(Part {
                 kind: PartKind::Fencing,
@@ -297,8 +294,8 @@ impl Fencing {
     }
 }
 
-/// The devices that shoot a host, level by level. Without a topology each device is a level of its own; those that name
-/// the host come first. Levels for a pattern of names are counted for every host.
+/// Returns the devices that can fence a host, level by level. Without a topology each device is its own level, and those that
+/// list the host come first. Levels with a name pattern count for every host.
 fn levels_for<'a>(cib: &'a Cib, uname: &str) -> Vec<Vec<FencingDevice<'a>>> {
     let counts = |device: &FencingDevice<'_>| {
         !device.is_watchdog() || cib.counts_on_watchdog() && !is_managed(cib, uname)
@@ -326,7 +323,7 @@ fn levels_for<'a>(cib: &'a Cib, uname: &str) -> Vec<Vec<FencingDevice<'a>>> {
     usable.into_iter().map(|device| vec![device]).collect()
 }
 
-/// The longest successful start or promotion of each resource that any host's history holds, in milliseconds; by resource
+/// Returns the longest duration of each successful non-recurring operation in any host's history, in milliseconds, by resource
 /// and task.
 fn starts_seen(cib: &Cib) -> BTreeMap<(String, String), u64> {
     let mut seen: BTreeMap<(String, String), u64> = BTreeMap::new();
@@ -351,7 +348,7 @@ fn succeeded(operation: LrmOperation<'_>) -> bool {
     operation.op_status() == 0 && operation.rc_code() == 0 && operation.interval_ms() == 0
 }
 
-/// The parts of one step of the plan.
+/// Returns the parts of the recovery time for one action of the plan.
 fn step(
     action: &Action,
     uname: &str,
@@ -382,12 +379,13 @@ fn step(
                 seen: took.is_some(),
             }]
         }
-        // Monitors run beside what follows; pseudo-actions take no time; the rest is the cluster's own book-keeping.
+        // Recurring monitors run in parallel with later actions, and pseudo-actions take no time. The rest is the cluster's own
+        // bookkeeping.
         _ => Vec::new(),
     }
 }
 
-/// For every action the longest chain of steps that ends with it.
+/// Returns the longest chain of steps that ends with each start or promotion, by action ID.
 fn longest_chains(plan: &Plan, begin: &Path, step: impl Fn(&Action) -> Vec<Part>) -> BTreeMap<u32, Path> {
     let mut chains: BTreeMap<u32, (u64, Option<u32>, Vec<Part>)> = BTreeMap::new();
     for action in plan.in_order() {

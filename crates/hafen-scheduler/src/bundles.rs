@@ -1,29 +1,29 @@
-//! The replicas of bundles, by the names that histories and orders have for their parts.
+//! The replicas of bundles, with the names that their parts have in the history and in commands.
 
 use hafen_cib::Cib;
 
 use crate::input::bundle::Layout;
 pub use crate::input::bundle::{REMOTE_DAEMON, REMOTE_KEY};
 
-/// The parameter that tells a bundle's primitive the address of its replica. It is in no digest.
+/// The parameter that passes a replica's IP address to the bundle's primitive. It is not part of any digest.
 pub const EXTERNAL_ADDRESS: &str = "pcmk_external_ip";
 
-/// One container of a bundle, with what belongs to it.
+/// One container of a bundle, with its related resources.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Replica {
     /// The bundle's id.
     pub bundle: String,
-    /// The container's resource.
+    /// The ID of the container resource.
     pub container: String,
-    /// Its agent: `podman` or `docker`.
+    /// The container's agent: `podman` or `docker`.
     pub agent: String,
-    /// The resource of its address.
+    /// The ID of the replica's IP address resource, if it has one.
     pub address: Option<String>,
-    /// Where the bundle has a primitive.
+    /// The node and primitive inside the container; `None` if the bundle has no primitive.
     pub inside: Option<Inside>,
 }
 
-/// What runs in a container.
+/// The bundle node and the primitive inside a container.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Inside {
     /// The name of the node, and of the connection to it.
@@ -32,7 +32,7 @@ pub struct Inside {
     pub primitive: String,
 }
 
-/// The replicas of all bundles that can be used.
+/// Returns the replicas of all usable bundles.
 #[must_use]
 pub fn replicas(cib: &Cib) -> Vec<Replica> {
     let bundles = cib.resources().into_iter().flat_map(|section| section.children_named("bundle"));
@@ -50,14 +50,14 @@ pub fn replicas(cib: &Cib) -> Vec<Replica> {
     replicas
 }
 
-/// The id of the primitive that runs on a node, if that is a bundle's.
+/// Returns the ID of the primitive that runs on a bundle node, or `None` for any other node.
 #[must_use]
 pub fn primitive_on(cib: &Cib, node: &str) -> Option<String> {
     let mut insides = replicas(cib).into_iter().filter_map(|replica| replica.inside);
     insides.find(|inside| inside.node == node).map(|inside| inside.primitive)
 }
 
-/// Whether a node is that inside of a bundle's container: `web-0` of `web-podman-0`.
+/// Whether `node` is the bundle node inside `container`, as `web-0` is for `web-podman-0`.
 #[must_use]
 pub fn is_node_of(node: &str, container: &str) -> bool {
     node.rsplit_once('-').is_some_and(|(bundle, number)| {

@@ -1,4 +1,4 @@
-//! Whether everything that has a utilization still runs after the loss of any hosts. Each case is planned by the scheduler itself.
+//! Checks whether all resources with a utilization can still run after the loss of hosts. The scheduler itself plans each case.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -15,29 +15,28 @@ use crate::playing::carried_out;
 use crate::run::{self, Options};
 use crate::settle::PLANS_MAXIMUM;
 
-/// The utilization for memory, in MiB. Pacemaker's agents use the same names.
+/// The utilization attribute for memory, in MiB. Pacemaker's agents use the same names.
 pub const MEMORY: &str = "hv_memory";
-/// The utilization for virtual CPUs.
+/// The utilization attribute for virtual CPUs.
 pub const CPU: &str = "cpu";
-/// More sets of lost hosts are not planned.
+/// Limit of the sets of lost hosts that are simulated.
 pub const CASES_MAXIMUM: usize = 5000;
 
-/// Amounts by the name of their utilization.
+/// Amounts by utilization attribute.
 pub type Amounts = BTreeMap<String, i64>;
 
-/// A host that may run resources.
+/// The capacity and usage of a host that may run resources.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HostLoad {
-    /// Its name.
     pub host: String,
-    /// What it has.
+    /// The host's capacity.
     pub total: Amounts,
-    /// What its resources need.
+    /// The total utilization of the resources assigned to the host.
     pub used: Amounts,
 }
 
 impl HostLoad {
-    /// What it would lack with these needs too.
+    /// Returns the capacity that the host would lack with `more` added to its usage.
     fn lacks(&self, more: &Amounts) -> Amounts {
         let mut needs = self.used.clone();
         add(&mut needs, more, 1);
@@ -63,14 +62,14 @@ fn in_words(amounts: &Amounts) -> String {
     names(&words.collect::<Vec<_>>())
 }
 
-/// What goes wrong when some hosts are lost.
+/// The lack of capacity after some hosts are lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Shortfall {
-    /// Those hosts; none if it is so already.
+    /// The lost hosts; empty if the shortfall exists with all present hosts.
     pub lost: Vec<String>,
-    /// What would not run.
+    /// The resources that would not run.
     pub stranded: Vec<String>,
-    /// Hosts that would get more than they have, and how much more.
+    /// The hosts that would be overcommitted, each with the excess.
     pub overloaded: Vec<(String, Amounts)>,
 }
 
@@ -88,11 +87,11 @@ impl fmt::Display for Shortfall {
     }
 }
 
-/// A plan, as far as utilization goes.
+/// The utilization that results from a plan.
 pub(crate) struct Planned<'c> {
     pub(crate) cluster: Cluster<'c>,
     pub(crate) hosts: BTreeMap<NodeIndex, HostLoad>,
-    /// What should run and does not, with its needs.
+    /// The resources that should run but do not, with their utilization.
     stranded: BTreeMap<String, Amounts>,
 }
 
@@ -109,9 +108,9 @@ impl<'c> Planned<'c> {
             hosts.insert(node, HostLoad { host: known.uname.clone(), total, used: Amounts::new() });
         }
         cluster.run_all();
-        // Only the plan tells whether a remote node keeps its connection, and a guest node its machine.
+        // Only the plan shows whether a remote node keeps its connection, and whether a guest node keeps running.
         hosts.retain(|node, _| !cluster.node(*node).remote || cluster.node(*node).available());
-        // A container has room for nothing but its bundle's primitive.
+        // A bundle node can run only its bundle's primitive.
         hosts.retain(|node, _| !cluster.node(*node).bundled);
         let down = cluster.consequences().into_iter().filter(|one| one.is_blocked || one.verb == "Stop");
         let down: BTreeSet<String> = down.map(|one| one.subject).collect();
@@ -146,18 +145,18 @@ impl<'c> Planned<'c> {
     }
 }
 
-/// A cluster after it has done what it plans to do.
+/// A cluster in the state after its pending plans are executed.
 pub struct Capacity {
     cib: Cib,
     now: u64,
     /// The hosts that may run resources.
     pub hosts: Vec<HostLoad>,
-    /// Those of them that are guest nodes. They are lost with the host of their machine, and not by themselves.
+    /// The names of the guest nodes. They are lost only together with the host that runs them.
     guests: BTreeSet<String>,
 }
 
 impl Capacity {
-    /// The CIB has its status; `now` is in seconds since 1970.
+    /// Simulates the pending plans of a CIB, which must include the status section. `now` is in seconds since 1970.
     #[must_use]
     pub fn of(cib: &Cib, now: u64) -> Self {
         let cib = carried_out(&without_offline_remotes(cib), now, PLANS_MAXIMUM);
@@ -167,7 +166,7 @@ impl Capacity {
         Self { cib, now, hosts: hosts.into_values().collect(), guests }
     }
 
-    /// All sets of up to so many hosts, the smallest first; nothing if they are more than [`CASES_MAXIMUM`].
+    /// Returns all sets of up to `hosts_lost` hosts, smallest first, or `None` if there are more than [`CASES_MAXIMUM`].
     #[must_use]
     pub fn cases(&self, hosts_lost: usize) -> Option<Vec<Vec<String>>> {
         let mut cases = vec![Vec::new()];
@@ -188,13 +187,13 @@ impl Capacity {
         lost.iter().fold(self.cib.clone(), |cib, host| without_host(&cib, host, Gone::Fenced).unwrap_or(cib))
     }
 
-    /// What goes wrong without these hosts.
+    /// Returns the shortfall after losing these hosts, or `None` if everything still fits.
     #[must_use]
     pub fn shortfall(&self, lost: &[String]) -> Option<Shortfall> {
         Planned::of(&self.without(lost), self.now, false).shortfall(lost)
     }
 
-    /// Why it goes wrong, and what would help. Each remedy was tried on a copy.
+    /// Returns the causes of the shortfall after losing these hosts, and remedies. Each remedy is simulated on a copy of the CIB.
     #[must_use]
     pub fn advice(&self, lost: &[String]) -> Vec<String> {
         let mut cib = self.without(lost);
@@ -243,7 +242,8 @@ fn enlarged(cib: &Cib, host: &HostLoad, more: &Amounts) -> Cib {
     larger
 }
 
-/// What asks for capacity or limits it. Standby and moves are left out: maintenance must always be possible.
+/// Returns the parts of the configuration that demand or limit capacity. Standby and moves are excluded, because maintenance must
+/// always be possible.
 fn demands(cib: &Cib) -> BTreeSet<String> {
     let wanted = cib
         .primitives()
@@ -256,20 +256,20 @@ fn demands(cib: &Cib) -> BTreeSet<String> {
     resources.chain(hosts.chain(lasting).map(|one| one.to_xml_compact())).collect()
 }
 
-/// How many lost hosts the cluster plans for.
+/// Returns the number of lost hosts that the cluster must tolerate.
 #[must_use]
 pub fn hosts_lost(cib: &Cib) -> usize {
     cib.property("capacity-hosts-lost").and_then(|count| count.parse().ok()).unwrap_or(1)
 }
 
-/// Whether `capacity-policy` has to look at a change.
+/// Whether a change must be checked under `capacity-policy`.
 #[must_use]
 pub fn concerns(before: &Cib, after: &Cib) -> bool {
     matches!(after.property("capacity-policy"), Some("warn" | "refuse"))
         && !demands(after).is_subset(&demands(before))
 }
 
-/// The first loss of hosts that is worse after a change than before. Both CIBs have the status.
+/// Returns the first shortfall that a change causes or makes worse. Both CIBs must include the status section.
 #[must_use]
 pub fn broken_by(before: &Cib, after: &Cib, now: u64) -> Option<Shortfall> {
     if !concerns(before, after) {

@@ -1,7 +1,7 @@
-//! The cluster as the scheduler sees it, to be read between the steps of a run. Made for `hafen-reports`, whose texts tell
-//! nearly all of it; whoever wants to know one thing finds a function for that in the crate itself.
+//! The scheduler's view of the cluster, readable between the steps of a run. It exists for `hafen-reports`, which prints nearly
+//! all of it. For a single question, use one of the crate's other functions.
 //!
-//! Outside of the scheduler all of it is read-only: a [`Run`] hands out `&Cluster`, and nobody else has one.
+//! Outside the scheduler it is read-only: the only access is the `&Cluster` that a [`Run`] returns.
 
 use hafen_cib::Cib;
 
@@ -28,34 +28,34 @@ pub struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
-    /// Takes a CIB in: its nodes and resources, and what the status tells of them. `now` is in seconds since 1970.
+    /// Unpacks a CIB's nodes, resources and status. `now` is in seconds since 1970.
     #[must_use]
     pub fn of(cib: &'a Cib, now: u64, options: Options) -> Run<'a> {
         Run { cluster: unpack(cib, i64::try_from(now).unwrap_or(i64::MAX), options) }
     }
 
-    /// The cluster as far as it is known after the steps that were done.
+    /// Returns the cluster's state after the steps done so far.
     #[must_use]
     pub fn cluster(&self) -> &Cluster<'a> {
         &self.cluster
     }
 
-    /// Takes the constraints in, for who wants to know them without a plan.
+    /// Unpacks the constraints, for callers that need them without a plan.
     pub fn take_constraints(&mut self) {
         self.cluster.unpack_constraints();
     }
 
-    /// Lets tickets that are missing have their effect; after the constraints.
+    /// Applies the effects of missing tickets. Call this after `take_constraints`.
     pub fn apply_tickets(&mut self) {
         self.cluster.apply_tickets();
     }
 
-    /// Gives each resource its colocations, in their order; after the constraints.
+    /// Gives each resource its ranked colocations. Call this after `take_constraints`.
     pub fn rank_colocations(&mut self) {
         self.cluster.rank_colocations();
     }
 
-    /// Decides, as [`report`](crate::report) does: all the steps from the CIB that was taken in to the plan.
+    /// Runs all steps from the unpacked CIB to the plan, as [`report`](crate::report) does.
     pub fn plan(&mut self) -> Plan {
         self.cluster.run_all();
         self.cluster.build_plan()

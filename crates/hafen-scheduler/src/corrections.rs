@@ -10,27 +10,27 @@ use hafen_cib::{Cib, Element};
 use crate::date::Seconds;
 use crate::run::{self, Options};
 
-/// The child of the status section that lists them.
+/// The element of the status section that lists the corrections.
 const SECTION: &str = "hafen_corrections";
 
-/// How a resource is treated.
+/// The effect of a correction on its resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// It moves by a stop and a start.
+    /// The resource moves by a stop and a start instead of a live migration.
     NoMigration,
-    /// It is left as it is.
+    /// The resource is unmanaged.
     Unmanaged,
-    /// It is not started.
+    /// The resource is not started.
     Stopped,
-    /// It moves no running resource that it is colocated with.
+    /// The resource does not cause a running resource that it is colocated with to move.
     NoInfluence,
-    /// Its failed stop fences no host.
+    /// A failed stop blocks the resource instead of fencing its host.
     BlockStop,
-    /// Its failures ban it from no host, if it would otherwise be stopped.
+    /// Failures do not ban the resource from any host if it would otherwise be stopped.
     LastResort,
-    /// Its start or move is planned as usual, and delayed.
+    /// The resource's start or move is planned as usual, but delayed.
     Wait,
-    /// It may run where its history does not show it, so the plan for it is no answer.
+    /// The resource may be running where its history does not show it, so the plan for it is unreliable.
     Uncertain,
 }
 
@@ -45,26 +45,25 @@ const NAMES: [(Effect, &str); 8] = [
     (Effect::Uncertain, "uncertain"),
 ];
 
-/// One correction.
+/// An exception to Pacemaker's rules for one resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Correction {
     /// The ID of a primitive.
     pub resource: String,
-    /// How it is treated.
     pub effect: Effect,
     /// The rest of a sentence that begins with the ID: `waits for the stop of db on host2`.
     pub text: String,
-    /// The destination that a wait is limited to.
+    /// The target host to which a wait is limited; `None` for all hosts.
     pub host: Option<String>,
 }
 
 impl Correction {
-    /// A correction for all hosts.
+    /// Creates a correction that applies to all hosts.
     pub fn new(resource: &str, effect: Effect, text: impl Into<String>) -> Self {
         Correction { resource: resource.to_owned(), effect, text: text.into(), host: None }
     }
 
-    /// Whether it delays a start of a resource on a host, or a move there.
+    /// Whether the correction delays a resource's start on a host, or its move there.
     pub(crate) fn delays(&self, resource: &str, host: &str) -> bool {
         self.effect == Effect::Wait
             && self.resource == resource
@@ -139,7 +138,7 @@ pub fn write(cib: &mut Cib, corrections: &[Correction]) {
     }
 }
 
-/// The corrections in the status section, without those that only a later release knows.
+/// Parses the corrections in the status section. Skips unknown effects, which come from a newer release.
 pub(crate) fn read(cib: &Cib) -> Vec<Correction> {
     let correction = |element: Element<'_>| {
         let (effect, _) = NAMES.iter().find(|(_, name)| Some(*name) == element.attribute("effect"))?;
@@ -153,7 +152,7 @@ pub(crate) fn read(cib: &Cib) -> Vec<Correction> {
     section.into_iter().flat_map(Element::children).filter_map(correction).collect()
 }
 
-/// A CIB with the corrections of its status section applied.
+/// Returns the CIB with the corrections of its status section applied.
 pub(crate) fn applied(cib: &Cib, now: Seconds) -> Cow<'_, Cib> {
     let mut corrected = Cow::Borrowed(cib);
     let (last_resorts, others): (Vec<_>, Vec<_>) =

@@ -1,9 +1,9 @@
-//! ISO 8601 dates and durations, as far as rules use them; UTC where no zone is named.
+//! The subset of ISO 8601 dates and durations that rules use. Times without a zone are in UTC.
 
 /// Seconds since 1970.
 pub type Seconds = i64;
 
-/// The fields of a moment, as `date_spec` compares them.
+/// The calendar fields of a point in time, as `date_spec` compares them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fields {
     /// Gregorian year.
@@ -67,7 +67,7 @@ fn first_week(year: i64) -> i64 {
 }
 
 impl Fields {
-    /// The fields of a moment in UTC.
+    /// Returns the fields of a point in time, in UTC.
     #[must_use]
     pub fn of(moment: Seconds) -> Fields {
         let days = moment.div_euclid(86_400);
@@ -95,8 +95,8 @@ impl Fields {
     }
 }
 
-/// A whole number at the beginning of a text, as C's `scanf` reads it: blanks are skipped, a sign may come first, and no more
-/// than `width` characters count. Gives what follows, too.
+/// Parses a leading integer as C's `scanf` does: whitespace is skipped, a sign is allowed, and at most `width` characters are
+/// read. Returns the number and the remaining text.
 fn number(text: &str, width: usize) -> Option<(i64, &str)> {
     let text = text.trim_ascii_start();
     let signed = usize::from(text.starts_with(['+', '-']));
@@ -105,7 +105,7 @@ fn number(text: &str, width: usize) -> Option<(i64, &str)> {
     Some((number.parse::<i32>().ok()?.into(), rest))
 }
 
-/// Up to three numbers with something between them.
+/// Parses up to three numbers with the given widths and separators.
 fn numbers(text: &str, widths: [usize; 3], between: [&str; 2]) -> Vec<i64> {
     let (mut found, mut rest) = (Vec::new(), text);
     for (at, width) in widths.into_iter().enumerate() {
@@ -119,7 +119,7 @@ fn numbers(text: &str, widths: [usize; 3], between: [&str; 2]) -> Vec<i64> {
 
 const ANY_WIDTH: usize = 20;
 
-/// A day, in days since 1970: `2023-11-14`, `20231114`, `2023-318` or `2023-W46-2`.
+/// Parses a date into days since 1970: `2023-11-14`, `20231114`, `2023-318` or `2023-W46-2`.
 fn parse_day(text: &str) -> Option<i64> {
     let dashed = numbers(text, [ANY_WIDTH; 3], ["-", "-"]);
     let day = match dashed[..] {
@@ -150,7 +150,7 @@ fn civil_day(year: i64, month: i64, day: i64) -> Option<i64> {
     (1..=last).contains(&day).then(|| first + day - 1)
 }
 
-/// A time of day in seconds: `22:13:20`, `221320`, or less of it.
+/// Parses a time of day into seconds: `22:13:20` or `221320`. Minutes and seconds are optional.
 fn parse_clock(text: &str) -> Option<Seconds> {
     let mut found = numbers(text, [ANY_WIDTH; 3], [":", ":"]);
     if found.len() < 2 {
@@ -162,8 +162,8 @@ fn parse_clock(text: &str) -> Option<Seconds> {
     (valid || hour == 24 && minute == 0 && second == 0).then_some(hour * 3600 + minute * 60 + second)
 }
 
-/// The offset from UTC that follows a time of day after a blank. One that is attached to the time does not count: so it is
-/// with Pacemaker.
+/// Parses the UTC offset that follows a time of day after a space. As in Pacemaker, an offset attached directly to the time is
+/// ignored.
 fn parse_offset(clock: &str) -> Option<Seconds> {
     let zone = clock.split_once(' ').map_or("", |(_, zone)| zone).trim_ascii_start();
     match zone.bytes().next() {
@@ -174,14 +174,15 @@ fn parse_offset(clock: &str) -> Option<Seconds> {
     }
 }
 
-/// The zone in which a date is given, in seconds east of UTC; 0 where it names none.
+/// Returns the UTC offset of a date in seconds east of UTC, or 0 if it has none.
 #[must_use]
 pub fn offset(text: &str) -> Seconds {
     let clock = text.split_once([' ', 'T']).map_or("", |(_, clock)| clock);
     parse_offset(clock).unwrap_or(0)
 }
 
-/// Reads a date with or without time and zone; a time alone is one of the day of `now`. `None` when the text is none.
+/// Parses a date with an optional time and zone. A time without a date refers to the day of `now`. Returns `None` if the text is
+/// invalid.
 #[must_use]
 pub fn parse(text: &str, now: Seconds) -> Option<Seconds> {
     if text.split_once(' ').map_or(text, |(word, _)| word).eq_ignore_ascii_case("epoch") {
@@ -203,19 +204,17 @@ pub fn parse(text: &str, now: Seconds) -> Option<Seconds> {
     Some(days * 86_400 + parse_clock(clock)? - parse_offset(clock)?)
 }
 
-/// A span of time whose months and years depend on where it begins.
+/// A duration. The length of its months and years depends on when it starts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Span {
-    /// Years.
     pub years: i64,
-    /// Months.
     pub months: i64,
-    /// Seconds, into which weeks, days, hours and minutes are folded.
+    /// Seconds, including the duration's weeks, days, hours and minutes.
     pub seconds: i64,
 }
 
 impl Span {
-    /// The moment that lies this span after another.
+    /// Returns `start` plus this duration.
     #[must_use]
     pub fn after(self, start: Seconds) -> Seconds {
         let (year, month, day) = civil_from_days(start.div_euclid(86_400));
@@ -226,7 +225,7 @@ impl Span {
     }
 }
 
-/// A span of time as people say it: 1h30m.
+/// Formats a duration for people, such as `1h30m`.
 #[must_use]
 pub fn readable(milliseconds: u64) -> String {
     let (seconds, rest) = (milliseconds / 1000, milliseconds % 1000);
@@ -250,7 +249,7 @@ pub fn readable(milliseconds: u64) -> String {
 mod tests {
     use super::*;
 
-    /// As `iso8601 -d` reads them.
+    /// The expected values are those of `iso8601 -d`.
     #[test]
     fn dates_in_their_forms() {
         let day = |year, month, day| days_from_civil(year, month, day) * 86_400;

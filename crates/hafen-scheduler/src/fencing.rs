@@ -1,5 +1,5 @@
-//! What fencing needs to know beside a plan: where fence devices may be used, where they are started, and how much each node's
-//! resources are worth.
+//! The facts that fencing needs besides the plan: where fence devices may be used, where they are started, and the total priority
+//! of each node's resources.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,21 +9,20 @@ use crate::model::{Cluster, NodeIndex, ResourceId, Role, Variant};
 use crate::run::{Options, unpack};
 use crate::score::{self, INFINITY};
 
-/// What a CIB tells about its fence devices and nodes at one moment.
+/// The facts about a CIB's fence devices and nodes at one point in time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FencingFacts {
-    /// The score of a device (its id) on a node (its name) by location constraints, rules judged. A device with a
-    /// negative score is not used there.
+    /// The location score of each device on each node, by device ID and node name, with rules evaluated. A device is not used
+    /// where its score is negative.
     pub scores: BTreeMap<(String, String), i32>,
-    /// Where a device is started.
+    /// The nodes on which each device is started, by device ID.
     pub started_on: BTreeMap<String, BTreeSet<String>>,
-    /// The priorities of the resources that are active on a node, all together; a promoted instance counts one more
-    /// where its priority is not 0.
+    /// The sum of the priorities of each node's active resources. A promoted instance counts one more, unless its priority is 0.
     pub priorities: BTreeMap<String, i32>,
 }
 
 impl FencingFacts {
-    /// Whether a node may use a device. What is not known is allowed.
+    /// Whether a node may use a device. An unknown device or node is allowed.
     #[must_use]
     pub fn may_use(&self, device: &str, uname: &str) -> bool {
         let key = (device.to_owned(), uname.to_owned());
@@ -37,7 +36,7 @@ impl FencingFacts {
     }
 }
 
-/// Judges a CIB, with the status section that it carries. `now` is in seconds since 1970.
+/// Evaluates a CIB, including its status section. `now` is in seconds since 1970.
 #[must_use]
 pub fn fencing_facts(cib: &Cib, now: u64) -> FencingFacts {
     let mut cluster = unpack(cib, i64::try_from(now).unwrap_or(i64::MAX), Options::default());
@@ -54,7 +53,7 @@ pub fn fencing_facts(cib: &Cib, now: u64) -> FencingFacts {
             *sum = score::add(*sum, score::add(known.priority, bonus));
         }
         if known.stonith_device {
-            // An instance of a clone is the device that the configuration names.
+            // A clone instance counts under the device's configured ID.
             let device = known.element.attribute("id").unwrap_or(&known.history_id);
             let nodes = known.running_on.iter().map(|node| cluster.node(*node).uname.clone());
             facts.started_on.entry(device.to_owned()).or_default().extend(nodes);

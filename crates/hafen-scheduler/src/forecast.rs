@@ -1,4 +1,4 @@
-//! What would become of every resource if some hosts were lost and fenced now.
+//! Forecasts what would happen to each resource if some hosts were lost and fenced.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,84 +14,72 @@ use crate::order::relation::UNRUNNABLE_FIRST_BLOCKS;
 use crate::run::{self, Options};
 use crate::score::INFINITY;
 
-/// How many causes a forecast gives for one resource on one host.
+/// Limit of causes listed for one resource on one host.
 const CAUSES_MAXIMUM: usize = 3;
 
-/// What would happen if hosts were fenced now.
+/// The predicted result of losing and fencing some hosts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Forecast {
-    /// The hosts that are lost in it, as the CIB spells them.
+    /// The lost hosts, spelled as in the CIB.
     pub lost_hosts: Vec<String>,
-    /// Names that are no hosts of this cluster; they were passed over.
+    /// The requested names that are not hosts of this cluster. They were ignored.
     pub unknown_hosts: Vec<String>,
-    /// Whether the remaining hosts count as quorate: as the CIB says about the present ones.
+    /// Whether the remaining hosts count as quorate. This is copied from the CIB, not recomputed.
     pub have_quorum: bool,
-    /// What the lost hosts run, and what changes on the others because of that; by name.
+    /// The resources of the lost hosts, and those on other hosts that are affected, sorted by name.
     pub resources: Vec<ResourceForecast>,
 }
 
-/// What becomes of one resource. A clone with interchangeable instances has one for each host that loses one.
+/// The forecast for one resource. An anonymous clone has one for each host that loses an instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ResourceForecast {
-    /// The resource's id.
     pub resource: String,
-    /// Its agent's class.
     pub class: String,
-    /// Its agent's type.
     pub agent_type: String,
-    /// The host where it runs now.
+    /// The resource's current host.
     pub from: String,
-    /// Whether that host is one of the lost, or a guest node on one of them.
+    /// Whether that host is lost, or is a guest node on a lost host.
     pub lost: bool,
-    /// What becomes of it.
     pub fate: Fate,
 }
 
-/// What becomes of a resource whose host is lost, or that has to make room.
+/// The outcome for a resource whose host is lost, or that has to make room for another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fate {
-    /// It starts there.
-    Starts {
-        /// The host's name.
-        host: String,
-    },
-    /// It would start there, but waits.
-    Waits {
-        /// The host's name.
-        host: String,
-        /// For what.
-        reason: String,
-    },
-    /// Its clone goes on with the other instances, and none takes its place.
+    /// The resource starts on `host`.
+    Starts { host: String },
+    /// The resource is assigned to `host`, but its start is blocked.
+    Waits { host: String, reason: String },
+    /// The clone continues with its other instances, and this one is not replaced.
     GoesOnWithout {
-        /// Where the others run.
+        /// The hosts of the other instances.
         hosts: Vec<String>,
     },
-    /// It can run nowhere.
+    /// The resource cannot run on any host.
     Nowhere {
-        /// Why, host by host; the host is `None` where the cause is the same everywhere.
+        /// The causes for each host. The host is `None` if a cause applies to all.
         reasons: Vec<Hindrance>,
     },
 }
 
-/// Why a resource cannot run on a host.
+/// A cause that keeps a resource from running on a host.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Hindrance {
-    /// The host; `None`: any.
+    /// The host; `None` for all hosts.
     pub host: Option<String>,
-    /// The constraint's, rule's or property's id, where there is one.
+    /// The ID of the constraint, rule or property, if there is one.
     pub source: Option<String>,
-    /// Why, in words.
+    /// The cause, as text for the user.
     pub reason: String,
 }
 
-/// A resource's name in a forecast, where it is active, and the resources of that name.
+/// For each resource name in a forecast, its hosts and the resources that share the name.
 type Places = BTreeMap<String, (Vec<String>, Vec<ResourceId>)>;
 
-/// Plays the loss and the fencing of hosts. `now` is in seconds since 1970.
+/// Simulates the loss and fencing of hosts. `now` is in seconds since 1970.
 ///
-/// The copy of the CIB that is planned for has those hosts proven off. Whether the remaining ones have quorum then is not
-/// known here: `have-quorum` stays as it is, and whoever knows better sets it in the CIB before.
+/// The scheduler plans for a copy of the CIB in which those hosts are fenced. This function cannot know whether the remaining
+/// hosts have quorum, so `have-quorum` is unchanged. A caller that knows must set it in the CIB first.
 #[must_use]
 pub fn forecast(cib: &Cib, now: u64, lost_hosts: &[String]) -> Forecast {
     let now = Seconds::try_from(now).unwrap_or(Seconds::MAX);
@@ -116,7 +104,7 @@ pub fn forecast(cib: &Cib, now: u64, lost_hosts: &[String]) -> Forecast {
     for (name, (hosts, members)) in &places_before {
         let Some(&member) = members.first() else { continue };
         if before.rsc(member).connects.is_some() && result.lost_hosts.contains(name) {
-            // That a lost node has no connection goes without saying.
+            // Omit the obvious: a lost remote node has no connection.
             continue;
         }
         let empty = (Vec::new(), Vec::new());
@@ -128,7 +116,7 @@ pub fn forecast(cib: &Cib, now: u64, lost_hosts: &[String]) -> Forecast {
             if !lost && then.contains(host) {
                 continue;
             }
-            // A guest node comes back with its machine.
+            // A guest node returns when its VM or container is restarted.
             let place = if guests.contains(host) && then.contains(host) { Some(host) } else { fresh.pop() };
             let fate = after.fate(name, place, then);
             let known = before.rsc(member);
@@ -146,7 +134,7 @@ pub fn forecast(cib: &Cib, now: u64, lost_hosts: &[String]) -> Forecast {
 }
 
 impl Cluster<'_> {
-    /// The name under which interchangeable instances are one.
+    /// Returns a resource's name in a forecast. Instances of an anonymous clone share one name.
     pub(crate) fn shared_name(&self, resource: ResourceId) -> String {
         let known = self.rsc(resource);
         let anonymous = self.clone_of(resource).is_some_and(|clone| !self.rsc(clone).unique);
@@ -240,7 +228,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// Why a resource that is placed nowhere is kept off each host.
+    /// Returns the causes that keep an unassigned resource off each host.
     fn hindrances(&self, resource: ResourceId) -> Vec<Hindrance> {
         let everywhere = |source: &str, reason: &str| {
             vec![Hindrance { host: None, source: Some(source.to_owned()), reason: reason.to_owned() }]
@@ -290,7 +278,7 @@ impl Cluster<'_> {
         })
     }
 
-    /// What gave a resource, or what contains it, less than nothing on a node.
+    /// Returns the causes of the negative score that a resource, or one of its parents, has on a node.
     fn what_bans(&self, resource: ResourceId, node: NodeIndex) -> Vec<Hindrance> {
         let host = &self.node(node).uname;
         let mut chain = BTreeSet::new();

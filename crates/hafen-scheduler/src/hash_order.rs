@@ -1,5 +1,5 @@
-//! The order in which Pacemaker goes through its tables of strings. It shows wherever a table is printed, and where the first
-//! of several equals wins: so it is a fact of its behaviour, like any other. The tables are GLib's (open addressing, quadratic
+//! Reproduces the order in which Pacemaker iterates over hash tables with string keys. That order is observable wherever a table
+//! is printed, and wherever the first of several equal candidates wins. The tables are GLib's (open addressing, quadratic
 //! probing, sizes that are powers of two), with a multiplicative hash of the bytes.
 
 /// The largest prime below each power of two.
@@ -23,7 +23,7 @@ fn place(hash: u32, shift: usize) -> usize {
 
 struct Table {
     shift: usize,
-    /// Positions in the list of keys, with their hashes.
+    /// Each occupied slot holds a key's index in the input, and its hash.
     slots: Vec<Option<(usize, u32)>>,
     count: usize,
 }
@@ -43,7 +43,7 @@ impl Table {
         }
     }
 
-    /// A larger table takes the keys slot by slot; one that is in the way is moved next.
+    /// Grows the table and rehashes it in place, slot by slot. A key that is displaced is moved next.
     fn grow(&mut self) {
         let wanted = self.count * 1333 / 1000;
         self.shift =
@@ -70,7 +70,7 @@ impl Table {
     }
 }
 
-/// Positions of keys, which were put in one after the other and are all different, as GLib goes through a table of them.
+/// Returns the indexes of the keys in GLib's iteration order. The keys must be distinct, and given in insertion order.
 pub fn hash_order<'k>(keys: impl Iterator<Item = &'k str>) -> Vec<usize> {
     let mut table = Table { shift: SMALLEST_SHIFT, slots: vec![None; 1 << SMALLEST_SHIFT], count: 0 };
     for (at, key) in keys.enumerate() {
@@ -89,7 +89,7 @@ mod tests {
         order.join(" ")
     }
 
-    /// As Debian 13's `crm_simulate -U` prints the capacities of nodes.
+    /// The expected orders are those in which Debian 13's `crm_simulate -U` prints node capacities.
     #[test]
     fn tables_are_gone_through_as_pacemaker_does() {
         assert_eq!(ordered("cpu mem disk"), "cpu mem disk");

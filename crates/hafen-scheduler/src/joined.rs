@@ -6,23 +6,23 @@ use hafen_cib::{Cib, Element};
 
 use crate::score;
 
-/// The permanent attribute of such a node: the SHA-256 of its certificate.
+/// Permanent attribute of a joined node, with the SHA-256 of its certificate.
 pub const JOINED: &str = "hafen-remote";
-/// The attribute of a `node_state` by which the cluster says that it manages the node: `true` or [`DOUBTED`].
+/// Attribute of a `node_state` that marks the node as managed by the cluster. Its value is `true` or [`DOUBTED`].
 pub const MANAGED: &str = "hafen_remote";
-/// Nobody knows what runs there: the node is probed or fenced, whatever `startup-fencing` says.
+/// Value of [`MANAGED`] when the state of the node's resources is unknown. The node is probed or fenced, regardless of
+/// `startup-fencing`.
 pub const DOUBTED: &str = "doubted";
 
-/// What the configuration says of the connection to a node.
+/// The configured connection to a remote or guest node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Connection {
     /// The node's name or address.
     pub server: String,
-    /// Its port, where one is named.
     pub port: Option<u16>,
-    /// Of a guest node: the resource that it is.
+    /// For a guest node, the ID of its VM.
     pub machine: Option<String>,
-    /// `reconnect_interval`, in milliseconds; 0: none.
+    /// `reconnect_interval` in milliseconds; 0 if not set.
     pub reconnect_ms: u64,
 }
 

@@ -4,21 +4,21 @@
 use crate::model::{Cluster, NodeIndex, ResourceId};
 use crate::score;
 
-/// Which score of a resource is meant.
+/// The kind of score.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Measure {
-    /// What decides where it runs.
+    /// The score that decides where a resource runs.
     Placement,
-    /// What decides whether an instance of a promotable clone is promoted where it runs.
+    /// The score that decides whether an instance of a promotable clone is promoted.
     Promotion,
 }
 
-/// What happened to a score.
+/// A change of a score.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// Something was added, as scores are added: minus infinity wins over everything, then infinity.
+    /// An amount was added. `-INFINITY` overrides everything, and `INFINITY` any finite score.
     Add(i32),
-    /// It was replaced, whatever it was.
+    /// The score was replaced.
     Set(i32),
 }
 
@@ -36,91 +36,86 @@ impl Change {
 /// Why a score changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reason {
-    /// The node's own score, for everything.
+    /// The node's own score, which applies to all resources.
     NodeScore,
     /// A location constraint, or a rule of one.
     Location,
-    /// It runs there, and prefers to stay.
+    /// The resource runs on the node and has stickiness.
     Stickiness,
-    /// It is not managed, and stays where it is active.
+    /// The resource is unmanaged, and stays where it is active.
     Unmanaged,
     /// The node's health attributes.
     Health,
-    /// It failed there as often as `migration-threshold` allows.
+    /// The resource has reached `migration-threshold` on the node.
     FailureThreshold,
-    /// An operation failed there in a way that bans it (`on-fail`, or an error that no other attempt can mend).
+    /// A failed operation bans the resource, through `on-fail` or an error that a retry cannot fix.
     FailedOperation,
-    /// Its stop failed there.
+    /// The resource's stop failed on the node.
     FailedStop,
-    /// The node it ran on was shut down cleanly, and it is kept for that node.
+    /// The resource is locked to a node that was shut down cleanly.
     ShutdownLock,
-    /// The running VM can be there without a restart, unlike on some other nodes.
+    /// The running VM can reach this node without a restart, while migration obstacles rule out others.
     NoRestart,
     /// `resource-discovery=exclusive` names other nodes.
     ExclusiveDiscovery,
-    /// It is no longer configured.
+    /// The resource was removed from the configuration.
     Orphan,
-    /// It is active on several nodes, and is only to be stopped.
+    /// The resource is active on several nodes, with `multiple-active=stop_only`.
     MultiplyActive,
-    /// It depends on a ticket that was lost, was never granted, or is in standby.
+    /// The resource depends on a ticket that was lost, was never granted, or is in standby.
     Ticket,
-    /// It is to be stopped.
+    /// The resource is to be stopped.
     Stopped,
-    /// It is the dependent of a colocation with this resource, which is placed.
-    ColocatedWith {
-        /// The primary.
-        primary: String,
-    },
-    /// This resource would like to be with (or away from) it: a dependent, or a dependent of one.
+    /// The resource is the dependent of a colocation whose primary is already assigned.
+    ColocatedWith { primary: String },
+    /// The preferences of a direct or indirect colocation dependent were merged in.
     Wish {
-        /// Whose score was taken over, scaled.
+        /// The resource whose score was scaled and added.
         of: String,
     },
-    /// Wishes that would have driven it away from the node were cut off.
+    /// Merged preferences would have ruled out the node, so the score was set to 1.
     WishesCut,
-    /// The node has not the capacity for it and for what must run with it.
+    /// The node lacks the capacity for the resource and those that must run with it.
     Capacity,
-    /// An instance of a clone: the node cannot run anything, or the clone is kept from it.
+    /// For a clone instance: the node is unavailable, or the clone is banned from it.
     NodeClosed,
-    /// An instance of a clone: the node has all the instances that it may have.
+    /// For a clone instance: the node has reached its limit of instances.
     NodeFull,
-    /// An instance of a clone: all instances that may be active are placed.
+    /// For a clone instance: all instances that may be active are already assigned.
     InstanceLimit,
-    /// The score that its agent, or a node attribute, gives it for being promoted there.
+    /// The promotion score from the agent or a node attribute.
     PromotionScore,
-    /// A promotable clone weighs its instances: the node stands for the one that is placed there.
+    /// To rank its instances for promotion, a clone adds each instance's promotion score to its own score for that instance's
+    /// node.
     PromotionOrder,
-    /// It is bound to a node without a cluster stack, or cannot run on one.
+    /// The resource is tied to a remote or guest node, or cannot run on one.
     RemoteNode,
 }
 
 /// One change of a score.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// The resource (instance) whose score it is.
+    /// The ID of the resource or instance.
     pub resource: String,
     /// The node's name.
     pub node: String,
-    /// Which score.
     pub measure: Measure,
-    /// What happened to it.
     pub change: Change,
-    /// The constraint's id, or the name of the property or meta attribute; empty where there is none.
+    /// The constraint's ID, or the name of the property or meta attribute; empty if there is none.
     pub source: String,
-    /// The rule of the constraint, where it has one.
+    /// The ID of the constraint's rule, if any.
     pub rule: Option<String>,
-    /// Why.
     pub reason: Reason,
 }
 
-/// The moment at which a resource's place was chosen.
+/// The assignment of a resource to a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decision {
-    /// The resource (instance).
+    /// The ID of the resource or instance.
     pub resource: String,
-    /// Where it was placed.
+    /// The chosen node, or `None` if the resource could not be assigned.
     pub node: Option<String>,
-    /// How many entries had been written: those before it are what counted.
+    /// Number of ledger entries at that moment. Only these influenced the decision.
     pub entries: usize,
 }
 
@@ -129,7 +124,7 @@ pub struct Decision {
 pub struct Ledger {
     /// The changes, in order.
     pub entries: Vec<Entry>,
-    /// The choices, in order.
+    /// The assignments, in order.
     pub decisions: Vec<Decision>,
 }
 
@@ -152,14 +147,14 @@ impl Ledger {
         self.of(resource, node, measure).fold(0, |score, entry| entry.change.apply(score))
     }
 
-    /// The choice that stands for a resource.
+    /// Returns the final assignment of a resource.
     #[must_use]
     pub fn decision(&self, resource: &str) -> Option<&Decision> {
         self.decisions.iter().rev().find(|decision| decision.resource == resource)
     }
 }
 
-/// Why a score changes, with everything by index: what is written down costs little, and naming it is put off.
+/// Internal form of [`Reason`]. It uses indices, so that recording is cheap and names are resolved only on request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Cause {
     /// By index in `Cluster::locations`.
@@ -209,7 +204,7 @@ pub(crate) struct Journal {
     on: bool,
     notes: Vec<Note>,
     decisions: Vec<(ResourceId, Option<NodeIndex>, usize)>,
-    /// Scores that were shown and did not follow from the notes before.
+    /// Reported scores that differ from the replay of the notes before them.
     #[cfg(test)]
     pub(crate) contradictions: Vec<String>,
 }
@@ -224,7 +219,7 @@ impl Journal {
         self.on
     }
 
-    /// Changes a score. `owner` is whose score it is; a table that is only tried out has none, and leaves no trace.
+    /// Changes a placement score and records the change. `owner` is `None` for a scratch table, whose changes are not recorded.
     #[inline]
     pub(crate) fn write(
         &mut self,
@@ -240,7 +235,7 @@ impl Journal {
         }
     }
 
-    /// Changes an instance's promotion score, likewise.
+    /// Changes an instance's promotion score and records the change.
     pub(crate) fn write_promotion(
         &mut self,
         score: &mut i32,
@@ -276,12 +271,12 @@ impl Journal {
         }
     }
 
-    /// A place to come back to.
+    /// Returns a checkpoint for `revert`.
     pub(crate) fn mark(&self) -> (usize, usize) {
         (self.notes.len(), self.decisions.len())
     }
 
-    /// Forgets what was written about a resource since a mark, because its scores are taken back.
+    /// Removes a resource's notes and decisions since a checkpoint, because its scores are rolled back.
     pub(crate) fn revert(&mut self, mark: (usize, usize), resource: ResourceId) {
         if !self.on {
             return;
@@ -308,7 +303,7 @@ impl Journal {
         self.notes.extend(tail.into_iter().filter(|note| note.resource != resource));
     }
 
-    /// Replays the notes.
+    /// Returns the score that the notes add up to.
     #[cfg(test)]
     pub(crate) fn replay(&self, resource: ResourceId, node: NodeIndex, measure: Measure) -> i32 {
         let mine = |note: &&Note| note.resource == resource && note.node == node && note.measure == measure;

@@ -1,4 +1,5 @@
-//! Constraints that moves and bans left behind: what they do, until when, and how to take them away, in words.
+//! Finds and describes the constraints that move and ban commands left behind: their effect, their expiry, and how to remove
+//! them.
 
 use std::fmt::Write as _;
 
@@ -6,43 +7,37 @@ use hafen_cib::{Cib, Element};
 
 use crate::date;
 
-/// What a constraint of this kind does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LeftoverKind {
-    /// `cli-prefer-…`: the resource goes there.
+    /// `cli-prefer-…`: the resource prefers the host.
     Prefer,
-    /// `cli-ban-…`: the resource stays away from there.
+    /// `cli-ban-…`: the resource avoids the host.
     Ban,
 }
 
 /// A constraint that a move or a ban left behind.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leftover {
-    /// The constraint's id.
     pub id: String,
-    /// What it does.
     pub kind: LeftoverKind,
-    /// The resource.
     pub resource: String,
-    /// The host.
     pub host: String,
-    /// The role that it is about, where that is not any.
+    /// The role that the constraint is limited to, if any.
     pub role: Option<String>,
-    /// The score, as the CIB writes it.
+    /// The score, as written in the CIB.
     pub score: String,
-    /// When it ends, as the CIB writes it.
+    /// The expiry time, as written in the CIB.
     pub until: Option<String>,
 }
 
 impl Leftover {
-    /// Whether it has ended at this time (seconds since the epoch). One without an end, or with one that cannot be read,
-    /// has not.
+    /// Whether the constraint has expired at `now` (seconds since the epoch). False if its end is missing or cannot be parsed.
     #[must_use]
     pub fn has_ended(&self, now: i64) -> bool {
         self.until.as_deref().and_then(|end| date::parse(end, now)).is_some_and(|end| end <= now)
     }
 
-    /// The command that takes it away. `clear` knows only ids of its own making.
+    /// Returns the command that removes the constraint. `clear` only handles the IDs that moves and bans generate.
     #[must_use]
     pub fn remedy(&self) -> String {
         let (resource, host) = (&self.resource, &self.host);
@@ -57,7 +52,7 @@ impl Leftover {
         }
     }
 
-    /// What it does, and until when.
+    /// Describes the constraint's effect and expiry.
     #[must_use]
     pub fn effect(&self, now: i64) -> String {
         let ended = self.has_ended(now);
@@ -79,7 +74,7 @@ impl Leftover {
         }
     }
 
-    /// The whole of it: what it does, until when, and how to take it away.
+    /// Describes the constraint with its ID, effect, expiry and removal command.
     #[must_use]
     pub fn text(&self, now: i64) -> String {
         format!("{}: {}; remove it with `{}`", self.id, self.effect(now), self.remedy())

@@ -1,4 +1,4 @@
-//! A linter for plans: what must hold of every plan, whatever the CIB was.
+//! Checks the invariants that every plan must satisfy, whatever the CIB.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::plan::{ActionKind, Plan, ResourceRef};
 
-/// What is wrong with a plan.
+/// A violated invariant of a plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Problem {
     /// Two actions share a number.
@@ -15,7 +15,7 @@ pub enum Problem {
     DanglingInput(u32, u32),
     /// Actions wait for each other.
     Cycle(u32),
-    /// Something starts that does not wait for its own stop elsewhere (its key follows).
+    /// The start with this operation key does not wait for a stop of the same resource.
     StartsBeforeStop(String),
 }
 
@@ -32,7 +32,7 @@ impl fmt::Display for Problem {
     }
 }
 
-/// All problems of a plan; none for every plan that the scheduler makes.
+/// Returns all problems of a plan. Every plan from the scheduler must have none.
 #[must_use]
 pub fn lint(plan: &Plan) -> Vec<Problem> {
     let mut problems = Vec::new();
@@ -58,7 +58,7 @@ pub fn lint(plan: &Plan) -> Vec<Problem> {
     problems
 }
 
-/// The order in which actions can run.
+/// Result of a topological sort. `cycle` is an action that is on a cycle or waits for one.
 struct Reach {
     cycle: Option<u32>,
 }
@@ -94,7 +94,7 @@ impl Reach {
 
 /// A start must come after every stop of the same resource in the plan, real or implied by fencing.
 fn check_starts(plan: &Plan, problems: &mut Vec<Problem>) {
-    // Not by id: in a damaged CIB two resources may share one.
+    // Keyed by pointer, because two resources may share an ID in a damaged CIB.
     let mut stops: BTreeMap<*const ResourceRef, Vec<u32>> = BTreeMap::new();
     for action in &plan.actions {
         if let ActionKind::Resource { resource, task, .. } = &action.kind

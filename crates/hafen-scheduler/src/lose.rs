@@ -1,21 +1,21 @@
-//! What-if: copies of a CIB in which hosts are gone.
+//! Builds copies of a CIB in which a host is lost or fenced, for simulations.
 
 pub(crate) mod remote;
 
 use hafen_cib::{Cib, NodeId};
 
-/// How a host is gone.
+/// The kind of simulated host loss.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Gone {
-    /// It is out of the membership, and nobody knows what it still does.
+    /// The host has left the membership, and its state is unknown.
     Lost,
-    /// It was lost, and is proven off: what it ran is forgotten.
+    /// The host was lost and has been fenced. Its history is removed.
     Fenced,
 }
 
-/// A copy of the CIB in which a host is gone, with the guest nodes on it. `None`: the CIB knows no host of that name.
+/// Returns a copy of the CIB in which a host and its guest nodes are gone, or `None` if there is no such host.
 pub(crate) fn without_host(cib: &Cib, uname: &str, gone: Gone) -> Option<Cib> {
-    // The node of a bundle is not listed.
+    // A bundle's node is not in the `nodes` section.
     let node = cib.configured_nodes().find(|node| node.uname().eq_ignore_ascii_case(uname));
     let uname = node.map_or(uname, |node| node.uname()).to_owned();
     let mut changed = cib.clone();
@@ -24,7 +24,7 @@ pub(crate) fn without_host(cib: &Cib, uname: &str, gone: Gone) -> Option<Cib> {
         return Some(changed);
     }
     let id = node?.id().to_owned();
-    // Of a host that is only lost, the scheduler itself concludes that.
+    // If the host is only lost, the scheduler itself treats its guest nodes as down.
     if gone == Gone::Fenced {
         remote::guests_on(cib, &uname).iter().for_each(|guest| remote::switch_off(&mut changed, guest));
     }

@@ -1,4 +1,4 @@
-//! The cluster as the scheduler sees it: nodes, resources, constraints and actions in arenas, named by small indices.
+//! The scheduler's model of the cluster. Nodes, resources, constraints and actions are stored in arenas and referenced by index.
 
 mod node;
 mod resource;
@@ -28,15 +28,15 @@ pub(crate) use node::{Remote, Usage};
 pub use resource::{CloneOptions, Facts, Operation, Placing, Replica, Resource, Variant, Weight};
 pub(crate) use resource::{Discovery, Recovery, Requires};
 
-/// A node's place in `Cluster::nodes`.
+/// Index into `Cluster::nodes`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct NodeIndex(pub u32);
 
-/// A resource's place in `Cluster::resources`.
+/// Index into `Cluster::resources`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ResourceId(pub(crate) u32);
 
-/// An action's place in `Cluster::actions`.
+/// Index into `Cluster::actions`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ActionId(pub u32);
 
@@ -46,7 +46,7 @@ impl NodeIndex {
     }
 }
 
-/// What a partition without quorum does.
+/// The `no-quorum-policy` option.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NoQuorumPolicy {
     Stop,
@@ -56,7 +56,7 @@ pub enum NoQuorumPolicy {
     Suicide,
 }
 
-/// How load is spread.
+/// The `placement-strategy` option.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Placement {
     Default,
@@ -65,7 +65,7 @@ pub(crate) enum Placement {
     Minimal,
 }
 
-/// Cluster options, decoded.
+/// The parsed cluster options.
 #[derive(Clone, Debug)]
 pub struct Properties {
     pub values: Values,
@@ -76,7 +76,7 @@ pub struct Properties {
     pub(crate) stonith_action: String,
     pub(crate) concurrent_fencing: bool,
     pub(crate) startup_fencing: bool,
-    /// A lost node is counted on to be reset by its own watchdog.
+    /// `have-watchdog`: a lost node is trusted to be reset by its own watchdog.
     pub(crate) watchdog: bool,
     pub maintenance: bool,
     pub(crate) managed_default: bool,
@@ -92,7 +92,7 @@ pub struct Properties {
     pub priority_fencing_delay_seconds: i64,
 }
 
-/// A location preference, already evaluated where it does not depend on the node.
+/// A location constraint, evaluated to a score per node.
 #[derive(Clone, Debug)]
 pub struct Location {
     pub id: String,
@@ -102,11 +102,11 @@ pub struct Location {
     pub nodes: Vec<(NodeIndex, i32)>,
     /// The id of the rule that it comes from.
     pub rule: Option<String>,
-    /// It is no constraint, but the effect of the nodes' health.
+    /// Whether it comes from node health instead of a constraint.
     pub(crate) health: bool,
 }
 
-/// "Dependent runs where primary runs", with its weight.
+/// A colocation of a dependent resource with a primary one.
 #[derive(Clone, Debug)]
 pub struct Colocation {
     pub id: String,
@@ -118,13 +118,13 @@ pub struct Colocation {
     pub node_attribute: Option<String>,
     /// Whether the dependent's preferences move the primary.
     pub(crate) influence: bool,
-    /// Whether it is configured; if not, it follows from a group or a container.
+    /// Whether it is configured, as opposed to implied by a group or container.
     pub(crate) explicit: bool,
-    /// Its place among the colocations of one dependent, and among those of one primary; equal ones have the same.
+    /// Rank among the dependent's colocations, and rank among the primary's. Ties share a rank.
     pub(crate) rank: (u32, u32),
 }
 
-/// What happens to a resource whose ticket is lost.
+/// A ticket constraint's `loss-policy`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LossPolicy {
     Stop,
@@ -150,34 +150,34 @@ pub(crate) struct Ticket {
     pub(crate) standby: bool,
 }
 
-/// What the CIB says, apart from nodes and resources.
+/// The data read from the CIB, apart from nodes and resources.
 #[allow(clippy::struct_excessive_bools, reason = "independent facts of the input")]
 pub struct Input<'a> {
     pub document: &'a Document,
     pub(crate) now: Seconds,
     pub(crate) next_change: NextChange,
     pub properties: Properties,
-    /// There are nodes without a cluster stack, and this run decides for them.
+    /// Whether this run schedules any remote or guest nodes.
     pub(crate) decides_remote: bool,
-    /// This run leaves alone what has to do with such nodes, and all bundles.
+    /// Whether this run leaves alone unjoined nodes and the resources tied to them.
     pub(crate) leaves_alone: bool,
     pub(crate) remote_history: RemoteHistory,
     /// The outermost resources that are left alone, and why.
     pub(crate) left_alone: Vec<(ResourceId, LeftAlone)>,
-    /// Resources without a parent, in configuration order, orphans last.
+    /// Resources without a parent, by priority and then in configuration order. Orphans are appended.
     pub top: Vec<ResourceId>,
     pub by_id: BTreeMap<String, ResourceId>,
     pub locations: Vec<Location>,
     pub colocations: Vec<Colocation>,
     pub(crate) ticket_constraints: Vec<TicketConstraint>,
     pub(crate) tickets: BTreeMap<String, Ticket>,
-    /// Resources by template, or anything by tag.
+    /// The IDs of each template's resources and each tag's members.
     pub(crate) tags: BTreeMap<String, Vec<String>>,
-    /// Each node's history of each resource by its name there, once one of them is asked for.
+    /// Index of `lrm_resource` elements by node and ID, built on first use.
     pub(crate) histories: OnceCell<BTreeMap<(NodeIndex, &'a str), Element<'a>>>,
-    /// By the name of a resource: where a probe found that it cannot work, and with which result.
+    /// For each resource name, the nodes where a probe found that the agent cannot work, with the exit code.
     pub failed_probes: BTreeMap<String, Vec<(NodeIndex, i32)>>,
-    /// Operations whose failure counts, by the node that recorded them.
+    /// Failed operations to report, each with the node that recorded it.
     pub failed_operations: Vec<(NodeIndex, Element<'a>)>,
     pub(crate) unfencing: bool,
     pub(crate) have_stonith_devices: bool,
@@ -185,30 +185,28 @@ pub struct Input<'a> {
     pub(crate) hold_still: bool,
     /// Recurring operations that history shows as running.
     pub(crate) active_recurring: BTreeSet<(ResourceId, NodeIndex, Task, u64)>,
-    /// Whether secrets in the CIB may be blotted out.
+    /// Whether secrets in the CIB may have been redacted.
     pub(crate) sanitized: bool,
 }
 
-/// What the assignment notes and works with.
+/// Records and working data of the assignment phase.
 #[derive(Default)]
 pub struct Assignment {
     pub(crate) journal: Journal,
-    /// The scores and capacities that are wanted, in the order in which they came up.
+    /// The requested scores and capacities, in the order in which they were computed.
     pub score_rows: Vec<ScoreRow>,
-    /// Whether the scores are wanted.
     pub(crate) want_scores: bool,
-    /// Whether capacities are wanted.
     pub(crate) want_utilization: bool,
-    /// Tables of weights that are not in use.
+    /// Pool of unused weight tables.
     pub(crate) spare_tables: Vec<Vec<Weight>>,
-    /// The colocations of each resource, as dependent and as primary, once they were asked for.
+    /// Cache of each resource's colocations, as dependent and as primary.
     pub(crate) colocation_lists: Vec<[Option<Rc<[usize]>>; 2]>,
 }
 
-/// The whole working state of one run. It reads as its input.
+/// The whole working state of one run. Dereferences to its [`Input`].
 ///
-/// What a phase has found is sealed: only that phase's module can write it. Where another phase needs a change, it calls a
-/// method of `input/revisions.rs`, `actions/requests.rs`, `actions/outlook.rs` or `order/requests.rs`.
+/// Each phase's results are sealed: only that phase's module can write them. Another phase that needs a change calls a method of
+/// `input/revisions.rs`, `actions/requests.rs`, `actions/outlook.rs` or `order/requests.rs`.
 pub struct Cluster<'a> {
     pub(crate) input: input::Sealed<Input<'a>>,
     pub assignment: assign::Sealed<Assignment>,
@@ -264,7 +262,7 @@ impl<'a> Cluster<'a> {
         at
     }
 
-    /// The same, or the bundle around that.
+    /// Like `top_of`, but returns the enclosing bundle if there is one.
     pub fn outermost(&self, resource: ResourceId) -> ResourceId {
         let top = self.top_of(resource);
         self.rsc(top).bundle.unwrap_or(top)

@@ -1,4 +1,4 @@
-//! The order in which people expect names: without regard to case, and numbers by their value.
+//! Natural sort order for names: case-insensitive, with numbers compared by value.
 
 use std::cmp::Ordering;
 
@@ -22,7 +22,7 @@ pub fn by_name(left: &str, right: &str) -> Ordering {
     left.len().cmp(&right.len())
 }
 
-/// The number at the beginning, how many digits it has, and what follows it.
+/// Returns the leading number, its count of digits, and the rest of the text.
 fn number(text: &[u8]) -> (u64, usize, &[u8]) {
     let digits = text.iter().take_while(|byte| byte.is_ascii_digit()).count();
     let value = text[..digits]

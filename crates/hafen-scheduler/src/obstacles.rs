@@ -1,11 +1,12 @@
-//! Obstacles to the live migration of a running VM, beyond its configuration: a target's lesser CPU, a snapshot.
+//! Obstacles to the live migration of a running VM that are not in its configuration, such as a snapshot or a target that lacks
+//! CPU features.
 //!
-//! The cluster's checks publish these in an attribute of the VM's host. They restrict only moves of the running VM. A start after a
-//! failure is not affected.
+//! The cluster's checks publish these in an attribute of the VM's host. They restrict only moves of the running VM. A start after
+//! a failure is not affected.
 
 use crate::model::{Cluster, NodeIndex, ResourceId};
 
-/// The attribute: a line `RESOURCE HOST,HOST REASON` for each obstacle, with `-` for no hosts.
+/// Node attribute with one line `RESOURCE HOST,HOST REASON` per obstacle, and `-` for no hosts.
 pub const MIGRATION_OBSTACLES: &str = "#migration-obstacles";
 
 /// An obstacle to the live migration of a VM.
@@ -13,7 +14,7 @@ pub const MIGRATION_OBSTACLES: &str = "#migration-obstacles";
 pub struct Obstacle {
     /// The VM's resource.
     pub resource: String,
-    /// The hosts that it can reach only by a shutdown and a start. Empty for an obstacle that passes, which is only reported.
+    /// The hosts that the VM can reach only by a shutdown and a start. Empty for a temporary obstacle, which is only reported.
     pub hosts: Vec<String>,
     /// A sentence without a full stop.
     pub reason: String,
@@ -39,7 +40,7 @@ impl Obstacle {
 }
 
 impl Cluster<'_> {
-    /// The obstacles that the host of a healthy, running resource has for it.
+    /// Returns the obstacles that its host has published for a healthy, running resource.
     pub(crate) fn migration_obstacles(&self, resource: ResourceId) -> Vec<Obstacle> {
         let known = self.rsc(resource);
         let [host] = known.running_on[..] else { return Vec::new() };

@@ -1,4 +1,4 @@
-//! The plan: what the scheduler decided, as data that a driver carries out and that prints as Pacemaker's transition graph.
+//! The plan: the scheduler's decision, as data that the driver executes and that can be printed as Pacemaker's transition graph.
 
 mod attributes;
 
@@ -18,29 +18,29 @@ pub use attributes::Attributes;
 pub struct Plan {
     /// The actions, ordered by `id`.
     pub actions: Vec<Action>,
-    /// What actions of the plan wait for although it is not part of it: nothing of it happens (a resource that is not managed
-    /// would have to start first), and so neither do they. Only what prints as a graph has any.
+    /// Actions that are not part of the plan although actions in it wait for them, such as the start of an unmanaged resource.
+    /// They never run, so their dependents do not either. Empty in plans from `schedule`.
     pub outside: Vec<Action>,
-    /// Seconds from the planning time after which the decision may change by time alone (rules with dates,
-    /// failure-timeout, cluster-recheck-interval is not included). `None`: never.
+    /// Seconds after the planning time at which time alone may change the decision, through date rules or `failure-timeout`. Does
+    /// not include `cluster-recheck-interval`. `None` means never.
     pub recheck_after: Option<u64>,
     /// Whether the partition that the CIB describes has quorum.
     pub have_quorum: bool,
-    /// Whether it stops what it runs because it has none.
+    /// Whether the partition lacks quorum and `no-quorum-policy` is `stop` or `demote`.
     pub stops_all: bool,
     /// For each managed remote node that is connected: the resources that have yet to be probed there, by this plan or a later one.
     pub unprobed: BTreeMap<String, Vec<String>>,
-    /// The ids of the nodes that the pseudo-action `maintenance_nodes` tells, and whether each is in maintenance now.
+    /// The IDs of the nodes that the pseudo-action `maintenance_nodes` notifies, and whether each is in maintenance.
     pub maintenance: Vec<(String, bool)>,
     /// The attributes of the graph's root element.
     pub parameters: GraphParameters,
     /// Problems of the configuration, worded for its administrator.
     pub warnings: Vec<String>,
-    /// Which constraint or property gave which resource which score on which node.
+    /// The score ledger. Empty unless `Options::explain` is set.
     pub ledger: Ledger,
 }
 
-/// The values that the graph hands to whoever drives it.
+/// The graph's parameters for the driver.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GraphParameters {
     /// `cluster-delay` as configured, for example `60s`.
@@ -51,9 +51,9 @@ pub struct GraphParameters {
     pub failed_start_offset: String,
     /// `INFINITY`, as in Pacemaker.
     pub failed_stop_offset: String,
-    /// The most actions that run at a time; 0: the driver decides.
+    /// Limit of concurrent actions; 0 lets the driver decide.
     pub batch_limit: String,
-    /// The most migrations that run at a time on a node; -1: no limit.
+    /// Limit of concurrent migrations per node; -1 for no limit.
     pub migration_limit: Option<String>,
 }
 
@@ -81,7 +81,7 @@ pub struct ResourceRef {
     pub type_: String,
 }
 
-/// What fencing does to its target.
+/// The fencing action to apply to a target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FenceAction {
     /// Off, then on again.
@@ -93,7 +93,7 @@ pub enum FenceAction {
 }
 
 impl FenceAction {
-    /// The word that fence agents know.
+    /// Returns the action's name for fence agents.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -104,12 +104,10 @@ impl FenceAction {
     }
 }
 
-/// What an action is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ActionKind {
     /// An agent's operation on `Action::node`, run by that node's executor.
     Resource {
-        /// The resource.
         resource: Arc<ResourceRef>,
         /// `start`, `stop`, `monitor`, `migrate_to`, `migrate_from`, `promote`, `demote`, `notify`, `reload-agent`,
         /// `delete` (forget the history) or `cancel` (of a recurring monitor; `operation_key` names what to cancel).
@@ -125,29 +123,17 @@ pub enum ActionKind {
         /// The result that counts as success (7 for most probes).
         expected_rc: i32,
     },
-    /// Nothing to do; a pseudo-action in the order.
-    Pseudo {
-        /// What it stands for.
-        task: String,
-        /// Its key.
-        operation_key: String,
-    },
-    /// Something that the controller does itself: `clear_failcount`, `lrm_delete`, `do_shutdown`.
+    /// A pseudo-action, which only orders other actions.
+    Pseudo { task: String, operation_key: String },
+    /// An action that the controller performs itself: `clear_failcount`, `lrm_delete`, `do_shutdown`.
     Cluster {
-        /// The task.
         task: String,
-        /// Its key.
         operation_key: String,
-        /// The resource it is about, where it is about one.
+        /// The affected resource, if any.
         resource: Option<Arc<ResourceRef>>,
     },
     /// Fencing; `Action::node` is the target too.
-    Fence {
-        /// Whom.
-        target: Arc<NodeRef>,
-        /// How.
-        action: FenceAction,
-    },
+    Fence { target: Arc<NodeRef>, action: FenceAction },
 }
 
 /// One step of a plan.
@@ -155,9 +141,8 @@ pub enum ActionKind {
 pub struct Action {
     /// The number in the graph.
     pub id: u32,
-    /// What to do.
     pub kind: ActionKind,
-    /// Where; `None` for pseudo actions.
+    /// The node that the action applies to; `None` for pseudo-actions.
     pub node: Option<Arc<NodeRef>>,
     /// Another node whose controller executes the action for `node` (a guest's or remote node's host).
     pub router: Option<Arc<NodeRef>>,
@@ -220,7 +205,6 @@ pub fn transition_magic(op_status: i32, rc: i32, key: &TransitionKey) -> String 
 }
 
 impl Plan {
-    /// Whether nothing is left to do.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.actions.is_empty()
@@ -234,7 +218,7 @@ impl Plan {
 }
 
 impl Action {
-    /// The host that a `migrate_to` sends its resource to.
+    /// Returns the target host of a `migrate_to`, or `None` for other actions.
     #[must_use]
     pub fn migration_target(&self) -> Option<&str> {
         let attributes = (self.task() == "migrate_to").then_some(&self.attributes)?;

@@ -1,4 +1,4 @@
-//! Playing a plan out: every step succeeds at once, but those that are to fail, and the status says so afterwards.
+//! Simulates a plan and writes the results into the CIB's status. Every action succeeds at once, unless a failure is injected.
 
 mod status;
 
@@ -13,57 +13,53 @@ use crate::sequence::Sequence;
 
 pub use status::{Agent, Outcome, Status, Unknown};
 
-/// What playing needs beside the plan.
+/// Settings of a simulation.
 #[derive(Clone, Copy, Debug)]
 pub struct Settings<'a> {
     /// Operations that fail, as `crm_simulate -F` names them: `RESOURCE_TASK_INTERVAL@HOST=RC`.
     pub failing: &'a [String],
     /// Names under which the cluster knows resources.
     pub names: &'a BTreeSet<String>,
-    /// The time of what happens, in seconds since 1970.
+    /// The simulated time, in seconds since 1970.
     pub now: u64,
 }
 
-/// What happens while a plan is played out.
+/// An event in a simulation.
 #[derive(Clone, Copy, Debug)]
 pub enum Event<'e> {
-    /// A step that is no operation of an agent.
+    /// An action that is not an agent's operation.
     Step(&'e Action),
     /// An agent's operation.
     Operation {
         /// The resource, by the name that the cluster knows.
         resource: &'e str,
-        /// The operation.
         task: &'e str,
-        /// The host's name.
         host: &'e str,
         /// Milliseconds; 0 for an operation that runs once.
         interval_ms: u64,
     },
-    /// The operation fails, as was asked for.
+    /// The operation fails because a failure was injected.
     Failure {
-        /// The number of the step.
+        /// The action's number.
         action: u32,
         /// The agent's exit status.
         rc: i32,
     },
     /// An attribute of a host was set.
     Attribute {
-        /// The id of the host's state.
+        /// The ID of the host's `node_state`.
         state: &'e str,
-        /// The attribute's name.
         name: &'e str,
-        /// Its value.
         value: &'e str,
     },
-    /// What is to fail names no exit status.
+    /// This entry of `failing` has no exit status.
     NoResult(&'e str),
-    /// Nothing can be written of a host, for this reason.
+    /// A host's status cannot be written. Contains the error message.
     Unwritten(&'e str),
 }
 
-/// Plays a plan out into the CIB's status, and tells what happens. Gives whether the plan could be carried out to its end or to
-/// a failure that was asked for.
+/// Simulates a plan in the CIB's status, and passes each event to `tell`. Returns whether the plan ran to its end or to an
+/// injected failure.
 pub fn play(plan: &Plan, settings: &Settings<'_>, cib: &mut Cib, tell: &mut dyn FnMut(Event<'_>)) -> bool {
     let mut player = Player { settings, status: Status::new(cib, settings.now), tell };
     let mut sequence = Sequence::of(plan);
@@ -77,8 +73,8 @@ pub fn play(plan: &Plan, settings: &Settings<'_>, cib: &mut Cib, tell: &mut dyn 
     left == 0
 }
 
-/// The CIB after what the cluster plans was carried out, each step with success: until nothing is left to do, or a plan cannot be
-/// carried out to its end, or so many plans were played.
+/// Returns the CIB after simulating successive plans without failures. Stops when a plan is empty or cannot be completed, or
+/// after `plans_maximum` plans.
 #[must_use]
 pub fn carried_out(cib: &Cib, now: u64, plans_maximum: usize) -> Cib {
     let mut cib = cib.clone();
@@ -104,7 +100,7 @@ struct Player<'a> {
 }
 
 impl Player<'_> {
-    /// Carries a step out; gives whether it failed.
+    /// Simulates an action. Returns whether it failed.
     fn act(&mut self, action: &Action) -> bool {
         match &action.kind {
             ActionKind::Resource { .. } => return self.operate(action),
@@ -178,7 +174,7 @@ impl Player<'_> {
         failure.is_some()
     }
 
-    /// The name by which the cluster knows a resource: that of the instance where no other is known.
+    /// Returns the resource's ID if the cluster knows it, otherwise the instance's ID.
     fn name_of<'b>(&self, resource: &'b ResourceRef) -> &'b str {
         match &resource.long_id {
             Some(long) if !self.settings.names.contains(&resource.id) => long,
@@ -186,7 +182,7 @@ impl Player<'_> {
         }
     }
 
-    /// Whether an operation is to fail, under which of the resource's names, and how.
+    /// Returns the matching resource name and the exit code if a failure is injected for this operation.
     fn failure<'b>(
         &mut self,
         names: [&'b str; 2],
@@ -209,7 +205,7 @@ impl Player<'_> {
     }
 }
 
-/// The number at the start of a text, as C reads one.
+/// Parses the number at the start of a text, as C does.
 #[must_use]
 pub fn leading_number(text: &str) -> Option<i32> {
     let text = text.trim_start();
@@ -223,7 +219,7 @@ pub fn leading_number(text: &str) -> Option<i32> {
     Some(number.parse().unwrap_or(if number.starts_with('-') { i32::MIN } else { i32::MAX }))
 }
 
-/// The names under which a cluster knows its resources, those of their histories included.
+/// Returns the IDs of all resources, and the names that their histories use.
 #[must_use]
 pub fn known_names(cluster: &Cluster<'_>) -> BTreeSet<String> {
     cluster.resources.iter().flat_map(|known| [known.id.clone(), known.history_id.clone()]).collect()

@@ -1,4 +1,4 @@
-//! What a change of the configuration would make the cluster do, in words, before it is made.
+//! Previews the actions that a configuration change would cause.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -13,66 +13,64 @@ use crate::protection::{self, Gap};
 use crate::run::{self, Options};
 use crate::transition::Verb;
 
-/// What a change leads to. What the cluster is about to do anyway is not told.
+/// The effects of a change. Actions that the cluster would take anyway are omitted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Preview {
-    /// What happens to hosts and resources: fencing first.
+    /// The actions on hosts and resources, fencing first.
     pub consequences: Vec<Consequence>,
-    /// What would not run on any host, though it is configured to run.
+    /// Resources that are configured to run, but would not run on any host.
     pub idle: Vec<Idle>,
-    /// No host is left that may run resources, and there is one now.
+    /// Whether the change takes away the last host that can run resources.
     pub is_last_host: bool,
-    /// What protects the cluster now, and would not any more.
+    /// Protections that the change would remove.
     pub gaps: Vec<Gap>,
     /// New problems of the changed configuration, and delays of its consequences.
     pub warnings: Vec<String>,
 }
 
-/// What happens to a host or a resource.
+/// A planned action on a host or a resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Consequence {
-    /// What happens, as in `crm_simulate`'s summary of a transition: `Start`, `Stop`, `Restart`, `Recover`, `Move`, `Migrate`,
-    /// `Promote`, `Demote`, `Re-promote`, `Reload`, `Fence (reboot)`, `Fence (off)`.
+    /// The verb, as in `crm_simulate`'s transition summary: `Start`, `Stop`, `Restart`, `Recover`, `Move`, `Migrate`, `Promote`,
+    /// `Demote`, `Re-promote`, `Reload`, `Fence (reboot)`, `Fence (off)`.
     pub verb: String,
     /// The resource's or the host's name.
     pub subject: String,
-    /// Where it is now.
+    /// The resource's current host.
     pub from: Option<String>,
-    /// Where it will be.
+    /// The resource's planned host.
     pub to: Option<String>,
-    /// Why, where that is known.
     pub reason: Option<String>,
-    /// It is wanted, and cannot be done now.
+    /// Whether the action is needed but cannot run at present.
     pub is_blocked: bool,
-    /// Something that runs is interrupted: it stops, for a while or for good, or its host is fenced.
+    /// Whether the action interrupts a running resource, temporarily or permanently, or fences a host.
     pub interrupts: bool,
 }
 
 /// A resource that would not run on any host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Idle {
-    /// Its name.
     pub resource: String,
-    /// Where it runs now.
+    /// The hosts that it currently runs on.
     pub from: Vec<String>,
-    /// Why, host by host.
+    /// The reasons, per host.
     pub reasons: Vec<Hindrance>,
 }
 
 impl Preview {
-    /// Whether something that runs is stopped, or a host fenced.
+    /// Whether a running resource is interrupted or a host is fenced.
     #[must_use]
     pub fn interrupts(&self) -> bool {
         self.consequences.iter().any(|consequence| consequence.interrupts)
             || self.leaves_nowhere().next().is_some()
     }
 
-    /// What runs now, and has no place left.
+    /// Returns the running resources that would have no host left.
     pub fn leaves_nowhere(&self) -> impl Iterator<Item = &Idle> {
         self.idle.iter().filter(|idle| !idle.from.is_empty())
     }
 
-    /// Whether nothing at all comes of it.
+    /// Whether the change has no effect to report.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.consequences.is_empty()
@@ -119,7 +117,7 @@ impl fmt::Display for Hindrance {
     }
 }
 
-/// Plans for a CIB and for the changed one, both with the status as it is. `seconds` are those since 1970.
+/// Compares the plans for a CIB and for its changed version, both with the current status. `seconds` is the time since 1970.
 #[must_use]
 pub fn preview(before: &Cib, after: &Cib, seconds: u64) -> Preview {
     let now = Seconds::try_from(seconds).unwrap_or(Seconds::MAX);
@@ -149,7 +147,7 @@ pub fn preview(before: &Cib, after: &Cib, seconds: u64) -> Preview {
 }
 
 impl Verb {
-    /// Whether what runs stops, for a while at least.
+    /// Whether the action interrupts a running resource, at least temporarily.
     fn interrupts(self) -> bool {
         match self {
             Verb::Stop | Verb::Restart | Verb::Recover | Verb::Move | Verb::Demote | Verb::RePromote => true,
@@ -186,7 +184,7 @@ impl Cluster<'_> {
         all
     }
 
-    /// What runs nowhere here, and does in another plan, or is not known there.
+    /// Returns the resources that have no host in this plan, but have one in `present` or are new.
     fn idle_unlike(&self, present: &Cluster<'_>) -> Vec<Idle> {
         let (planned, running, before) = (self.places_planned(), self.places_now(), present.places_planned());
         let old: BTreeSet<String> = present.resource_ids().map(|known| present.shared_name(known)).collect();
@@ -197,7 +195,7 @@ impl Cluster<'_> {
             let known = self.rsc(resource);
             let is_to_run = known.variant == Variant::Primitive
                 && !known.orphan
-                // The connection to a guest node follows its machine.
+                // The connection to a guest node follows its VM.
                 && known.guest_of.is_none()
                 && self.target_role(resource) != Some(Role::Stopped);
             if !is_to_run || planned.contains_key(&name) || !listed.insert(name.clone()) {

@@ -1,5 +1,5 @@
-//! What protects a cluster against failures, and is switched off, stopped, failing or missing. This is the one place that
-//! judges it: `hafen status`, `check` and `budget`, the full screen and previews show what is found here.
+//! Finds protections against failures that are disabled, stopped, failing or missing. Only this module decides that:
+//! `hafen status`, `check`, `budget`, the terminal UI and previews all show its findings.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -13,7 +13,7 @@ use crate::model::{Cluster, NoQuorumPolicy, NodeIndex, ResourceId};
 use crate::run::{self, Options};
 use crate::standstill::NO_FENCE_DEVICE;
 
-/// How bad a gap is.
+/// Severity of a gap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Extent {
     /// One host, one resource, or one of several fence devices is not protected.
@@ -24,16 +24,15 @@ pub enum Extent {
     Off,
 }
 
-/// Something that should protect the cluster and does not.
+/// A protection that is not in effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Gap {
-    /// How bad it is.
     pub extent: Extent,
-    /// What is wrong and what follows from it, without a full stop.
+    /// The problem and its consequence, without a full stop.
     pub what: String,
-    /// What to do about it, without a full stop.
+    /// The suggested fix, without a full stop.
     pub fix: String,
-    /// The hosts, resources and settings that it is about: by these, two gaps are compared.
+    /// The affected hosts, resources and settings. Gaps are compared by these keys.
     about: Vec<String>,
 }
 
@@ -43,7 +42,7 @@ impl fmt::Display for Gap {
     }
 }
 
-/// All gaps in the protection of a cluster, the worst first. The CIB has its status; `now` is in seconds since 1970.
+/// Returns all gaps in a cluster's protection, worst first. The CIB must include its status. `now` is in seconds since 1970.
 #[must_use]
 pub fn protection(cib: &Cib, now: u64) -> Vec<Gap> {
     let now = Seconds::try_from(now).unwrap_or(Seconds::MAX);
@@ -64,7 +63,7 @@ pub fn protection(cib: &Cib, now: u64) -> Vec<Gap> {
 }
 
 impl Gap {
-    /// Whether it is that no host may run resources.
+    /// Whether the gap is that all online hosts are in standby.
     pub(crate) fn is_standby(&self) -> bool {
         self.about == [STANDBY]
     }
@@ -74,7 +73,7 @@ impl Gap {
 pub(crate) fn new_gaps(before: &Cib, after: &Cib, now: u64) -> Vec<Gap> {
     let known: BTreeSet<String> = protection(before, now).into_iter().flat_map(|gap| gap.about).collect();
     let mut gaps = protection(after, now);
-    // In maintenance mode nobody tells what else is left alone.
+    // Maintenance mode hides the gaps of single hosts and resources, so they would wrongly appear as new.
     let hid_parts = before.property_boolean("maintenance-mode");
     gaps.retain(|gap| gap.about.iter().any(|about| !known.contains(about)));
     gaps.retain(|gap| !(hid_parts && gap.extent == Extent::Part));
@@ -108,12 +107,12 @@ impl Gaps {
     }
 }
 
-/// How a fence device does.
+/// State of a fence device.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Health {
     Works,
     Stopped,
-    /// How its last operation failed.
+    /// Contains a description of the failed operation.
     Fails(String),
 }
 
@@ -124,7 +123,8 @@ struct Judge<'c> {
     hosts: Vec<NodeIndex>,
 }
 
-/// The attribute of a host whose daemon is away: it counts as in maintenance until that is back, though nobody put it there.
+/// Attribute of a host whose daemon is absent. The host counts as in maintenance until the daemon returns, although the user did
+/// not request that.
 pub const LEFT_ALONE: &str = "#left-alone";
 
 /// The attribute that `hafen shutdown --all` gives each host. While one has it, all resources are stopped.
@@ -133,16 +133,16 @@ pub const SHUTDOWN_ALL: &str = "#shutdown-all";
 /// The attribute of `hafen shutdown --all --within`: how long each guest may take to shut down, in milliseconds.
 pub const SHUTDOWN_STOP_LIMIT: &str = "#shutdown-stop-limit";
 
-/// The attribute in which a host tells how running guests differ from their definitions: a line `RESOURCE TEXT` for each.
+/// Attribute in which a host reports running VMs that differ from their definitions, one line `RESOURCE TEXT` each.
 pub const GUESTS_DIFFER: &str = "#guests-differ";
 
-/// The attribute in which a host tells what is wrong with its cables, paths and pools: a line `WHAT -> FIX` for each.
+/// Attribute in which a host reports problems with its cables, paths and pools, one line `WHAT -> FIX` each.
 pub const SITE_TROUBLES: &str = "#site-troubles";
 
-/// What a gap is about where no host may run resources.
+/// The `about` key of the gap that all online hosts are in standby.
 const STANDBY: &str = "standby";
 
-/// What a gap is about that keeps a host from being fenced.
+/// Returns the `about` key of a gap that prevents fencing a host.
 fn fencing_of(host: &str) -> String {
     format!("fencing of {host}")
 }
@@ -162,7 +162,7 @@ impl Judge<'_> {
         hosts.chain(self.remote_nodes()).map(|name| fencing_of(&name)).collect()
     }
 
-    /// The remote nodes that have joined. A guest node needs no device: its machine is stopped.
+    /// Returns the joined remote nodes. Guest nodes need no fence device, because they are fenced by stopping their VM.
     fn remote_nodes(&self) -> Vec<String> {
         let nodes = self.cluster.nodes.iter().filter(|node| node.link.is_managed && !node.guest);
         nodes.map(|node| node.uname.clone()).collect()
@@ -265,10 +265,10 @@ impl Judge<'_> {
         self.devices(&devices, gaps);
     }
 
-    /// Which hosts no device can fence now, and why.
+    /// Adds gaps for hosts that no working device can fence, and for other devices that do not work.
     fn devices(&self, devices: &[FencingDevice<'_>], gaps: &mut Gaps) {
         let health: Vec<Health> = devices.iter().map(|device| self.health(*device)).collect();
-        // By the devices that would do it if they worked.
+        // Hosts without a working device, grouped by the devices that target them.
         let mut bare: BTreeMap<Vec<usize>, Vec<String>> = BTreeMap::new();
         let hosts = self.hosts.iter().map(|node| (self.name(*node), false));
         for (host, is_remote) in hosts.chain(self.remote_nodes().into_iter().map(|name| (name, true))) {
@@ -294,7 +294,7 @@ impl Judge<'_> {
         }
     }
 
-    /// Hosts that nothing can fence, with the devices that should.
+    /// Adds the gap for hosts that cannot be fenced. `broken` lists the devices that target them.
     fn bare(&self, broken: &[(&str, &Health)], hosts: &[String], gaps: &mut Gaps) {
         let who = names(hosts);
         let about: Vec<String> = hosts.iter().map(|host| fencing_of(host)).collect();
@@ -302,7 +302,7 @@ impl Judge<'_> {
             let first = hosts.first().map_or("HOST", String::as_str);
             let add = format!("Add a device with `hafen fence add AGENT --target {first} name=value...`");
             return match self.cib.property_timeout_ms("stonith-watchdog-timeout") > 0 {
-                // Of two hosts neither has a majority without the other.
+                // With two hosts, neither has a majority alone.
                 true => gaps.add(
                     Extent::Off,
                     about,
@@ -340,7 +340,7 @@ impl Judge<'_> {
         }
         let is_it = |id: &ResourceId| self.cluster.rsc(*id).element.id() == Some(device.id());
         let its: Vec<ResourceId> = self.cluster.resource_ids().filter(is_it).collect();
-        // One that was started again after a failure works.
+        // A device that runs again after a failure counts as working.
         let runs = its.iter().any(|id| {
             let known = self.cluster.rsc(*id);
             !known.failed && !known.running_on.is_empty()
@@ -410,13 +410,13 @@ impl Judge<'_> {
         }
     }
 
-    /// Resources that the configuration tells the cluster to leave alone: the outermost of each.
+    /// Adds gaps for resources that are configured as unmanaged or in maintenance. Only the outermost ones are named.
     fn unmanaged(&self, gaps: &mut Gaps) {
         let (mut unmanaged, mut in_maintenance) = (Vec::new(), Vec::new());
         let mut open: Vec<ResourceId> = self.cluster.top.iter().rev().copied().collect();
         while let Some(id) = open.pop() {
             let known = self.cluster.rsc(id);
-            // The nodes of a bundle are in maintenance when it is.
+            // A bundle's nodes inherit its maintenance state, so they do not count as its cause.
             let places = known.running_on.iter().map(|node| self.cluster.node(*node));
             let by_host =
                 places.filter(|node| !node.bundled || known.replicas.is_empty()).any(|node| node.maintenance);
@@ -451,7 +451,7 @@ impl Judge<'_> {
     }
 }
 
-/// What is wrong with a device, and what to do.
+/// Returns the problem and the fix for a device that does not work.
 fn trouble(id: &str, health: &Health) -> (String, String) {
     match health {
         Health::Fails(how) => (

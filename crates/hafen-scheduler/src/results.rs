@@ -1,4 +1,4 @@
-//! Results of operations in words.
+//! Descriptions of operation results.
 
 /// The meaning of an exit status of an agent.
 pub fn exit_status(rc: i32) -> &'static str {
@@ -21,7 +21,7 @@ pub fn exit_status(rc: i32) -> &'static str {
     }
 }
 
-/// How the executor says that an operation went.
+/// The meaning of an executor's status (`op-status`).
 pub fn execution_status(status: i32) -> &'static str {
     match status {
         -1 => "Pending",

@@ -1,6 +1,6 @@
 //! Roles of resources.
 
-/// What a resource is, or should be, doing on a node.
+/// A resource's current or intended role on a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Role {
     #[default]
@@ -12,7 +12,7 @@ pub enum Role {
 }
 
 impl Role {
-    /// The role of that name; old names count.
+    /// Parses a role. Accepts the legacy names `Master` and `Slave`.
     #[must_use]
     pub fn parse(text: &str) -> Option<Role> {
         let is = |word: &str| text.eq_ignore_ascii_case(word);
@@ -29,7 +29,6 @@ impl Role {
         }
     }
 
-    /// Its name.
     pub fn name(self) -> &'static str {
         match self {
             Role::Unknown => "Unknown",
@@ -40,7 +39,6 @@ impl Role {
         }
     }
 
-    /// Whether something runs.
     #[must_use]
     pub fn is_active(self) -> bool {
         self > Role::Stopped

@@ -1,26 +1,23 @@
-//! Where a moment stands to a date expression of a rule.
+//! Compares a time with a rule's date expression.
 
 use hafen_cib::Element;
 
 use crate::date::{self, Fields, Seconds};
 use crate::input::rules::{date_range, spec_matches};
 
-/// Where a moment stands to a date expression.
+/// Position of a time relative to a date expression.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
-    /// It comes before.
     Before,
-    /// It is within.
     Within,
-    /// It comes after.
     After,
-    /// It fits a `date_spec`.
+    /// The time matches a `date_spec`.
     Fits,
-    /// The expression says nothing that can be understood.
+    /// The expression is incomplete or cannot be parsed.
     Undetermined,
 }
 
-/// Where a moment stands to a date expression.
+/// Returns the position of `now` relative to a date expression.
 #[must_use]
 pub fn standing(condition: Element<'_>, now: Seconds) -> Standing {
     let start = condition.attribute("start").and_then(|text| date::parse(text, now));
@@ -54,7 +51,7 @@ pub fn standing(condition: Element<'_>, now: Seconds) -> Standing {
     }
 }
 
-/// On which side of a `date_spec` a moment is: the first field that does not fit says it.
+/// Returns whether a time is before or after a `date_spec`. The first field that does not match decides.
 fn beside(spec: Element<'_>, now: Fields) -> Standing {
     let fields = [
         ("years", now.year),
@@ -85,7 +82,7 @@ fn beside(spec: Element<'_>, now: Fields) -> Standing {
 mod tests {
     use hafen_cib::Document;
 
-    /// The answers are those of `crm_simulate` at 2023-11-14 22:13:20 UTC.
+    /// The expected results come from `crm_simulate` at 2023-11-14 22:13:20 UTC.
     #[test]
     fn unusual_date_expressions_hold_as_in_pacemaker() {
         for (attributes, child, holds) in [

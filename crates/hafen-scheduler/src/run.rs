@@ -1,4 +1,4 @@
-//! One run: every step from the CIB to the plan, in order.
+//! The scheduler's entry points, which run all steps from the CIB to the plan.
 
 use std::collections::BTreeSet;
 
@@ -13,27 +13,26 @@ use crate::model::{ActionId, Cluster, Task};
 use crate::plan::{ActionKind, Plan};
 use crate::score_rows::ScoreRow;
 
-/// What a run may be asked for beside the plan.
+/// Options of a scheduler run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Options {
     /// Fill `Plan::ledger`.
     pub explain: bool,
     /// Fill `Report::scores` with scores.
     pub scores: bool,
-    /// Fill `Report::scores` with capacities and what they are used for.
+    /// Fill `Report::scores` with capacities and utilization.
     pub utilization: bool,
-    /// The CIB was passed around, and its secrets may be blotted out: do not take that for a change.
+    /// Secrets in the CIB may have been redacted. Do not treat that as a parameter change.
     pub sanitized: bool,
-    /// Decide for all remote nodes and guest nodes as Pacemaker does. A cluster leaves alone those that have not joined it.
+    /// Schedule all remote nodes and guest nodes, as Pacemaker does. A running cluster leaves unjoined ones alone.
     pub remote_nodes: bool,
 }
 
-/// A plan, and what was noted on the way to it.
+/// A plan, with the scores recorded while it was computed.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
-    /// The plan.
     pub plan: Plan,
-    /// The scores and capacities that were asked for, in the order in which they came up.
+    /// The requested scores and capacities, in the order in which they were computed.
     pub scores: Vec<ScoreRow>,
 }
 
@@ -44,20 +43,20 @@ pub fn schedule(cib: &Cib, now: u64) -> Plan {
     leave_out_what_waits_in_vain(&mut plan);
     await_own_probes_alone(&mut plan);
     break_cycles(&mut plan.actions, &mut plan.warnings);
-    // Joints alone do nothing: whoever drives them would plan the same again.
+    // A plan with only pseudo-actions changes nothing. Return it empty, or the coordinator would plan for ever.
     if plan.actions.iter().all(|action| matches!(action.kind, ActionKind::Pseudo { .. })) {
         plan.actions.clear();
     }
     plan
 }
 
-/// Runs all steps as a cluster does. Pacemaker's rules can have a resource migrate although what it is ordered after restarts. That
-/// cannot be carried out, so the resource is stopped and started instead.
+/// Runs all steps as a cluster does. Pacemaker's rules can migrate a resource while one that it is ordered after restarts. That
+/// cycle cannot be executed, so the resource is stopped and started instead.
 pub(crate) fn decide(cib: &Cib, now: Seconds, options: Options) -> Cluster<'_> {
     decide_with(cib, now, options, |_| ()).0
 }
 
-/// The same, and what `inspect` reads from the state before the decision.
+/// Like `decide`, but also returns the result of calling `inspect` on the state before the decision.
 pub(crate) fn decide_with<T>(
     cib: &Cib,
     now: Seconds,
@@ -80,7 +79,7 @@ pub(crate) fn decide_with<T>(
     }
 }
 
-/// As [`schedule`], with what people want to know about it.
+/// Returns Pacemaker's exact decision, with the requested scores. Unlike [`schedule`], it keeps actions that cannot be executed.
 #[must_use]
 pub fn report(cib: &Cib, now: u64, options: Options) -> Report {
     let mut cluster = unpack(cib, i64::try_from(now).unwrap_or(i64::MAX), options);
@@ -90,8 +89,8 @@ pub fn report(cib: &Cib, now: u64, options: Options) -> Report {
     Report { plan, scores }
 }
 
-/// What the cluster leaves alone because of remote nodes and guest nodes that have not joined: a sentence
-/// each. `now` is in seconds since 1970.
+/// Returns one sentence for each resource that is left alone because of an unjoined remote or guest node. `now` is in seconds
+/// since 1970.
 #[must_use]
 pub fn left_alone(cib: &Cib, now: u64) -> Vec<String> {
     let mut cluster = unpack(cib, i64::try_from(now).unwrap_or(i64::MAX), Options::default());
@@ -100,7 +99,7 @@ pub fn left_alone(cib: &Cib, now: u64) -> Vec<String> {
     cluster.left_alone_lines()
 }
 
-/// The resources that run on a host and would go on running there if the host left the cluster: those that are not managed, as in
+/// Returns the unmanaged resources on a host, except fence devices. They would keep running if the host left the cluster, as in
 /// maintenance mode. `now` is in seconds since 1970.
 #[must_use]
 pub fn unmanaged_on(cib: &Cib, now: u64, host: &str) -> Vec<String> {
@@ -129,7 +128,7 @@ impl Cluster<'_> {
         self.leave_remote_nodes_alone();
         self.order_anti_colocated();
         self.apply_tickets();
-        // A failure count that a changed definition clears counts this once.
+        // A fail count that is cleared because the definition changed still counts in this run.
         self.apply_criteria();
         self.add_internal_colocations();
         self.create_internal_orders();

@@ -2,7 +2,7 @@
 
 use hafen_cib::values::{Score, parse_boolean, parse_duration_ms};
 
-/// The score that nothing outweighs but its negative.
+/// The highest score. Only `-INFINITY` outweighs it.
 pub const INFINITY: i32 = 1_000_000;
 
 /// Adds two scores; minus infinity wins over everything, then infinity.
@@ -17,7 +17,7 @@ pub fn add(left: i32, right: i32) -> i32 {
     left.saturating_add(right).clamp(-INFINITY, INFINITY)
 }
 
-/// Reads a score; `None` when the text is no score. Numbers beyond infinity are infinity.
+/// Parses a score, or returns `None` if the text is not one. Numbers are clamped to infinity.
 #[must_use]
 pub fn parse(text: &str) -> Option<i32> {
     match text {
@@ -44,13 +44,13 @@ pub fn leading_integer(text: &str) -> Option<i64> {
     Some(if negative { number.saturating_neg() } else { number })
 }
 
-/// Reads a text that is an integer as a whole.
+/// Parses a text that contains only an integer.
 #[must_use]
 pub fn whole_integer(text: &str) -> Option<i64> {
     text.trim_start().parse().ok()
 }
 
-/// How a score is printed.
+/// Formats a score.
 #[must_use]
 pub fn text(score: i32) -> String {
     if score >= INFINITY {
@@ -62,7 +62,7 @@ pub fn text(score: i32) -> String {
     }
 }
 
-/// Whether a text means yes, as the CIB spells booleans.
+/// Whether a text is one of the CIB's spellings of true.
 #[must_use]
 pub fn is_true(text: &str) -> bool {
     parse_boolean(text) == Some(true)
@@ -77,7 +77,7 @@ pub fn parse_milliseconds(text: &str) -> Option<u64> {
     }
 }
 
-/// Milliseconds as seconds, rounded; what is not nothing is at least one.
+/// Rounds milliseconds to seconds. A nonzero duration gives at least 1.
 #[must_use]
 pub fn to_seconds(milliseconds: u64) -> i64 {
     if milliseconds == 0 {

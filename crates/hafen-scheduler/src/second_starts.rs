@@ -1,5 +1,5 @@
-//! What a configuration would start a second time: a file's status section may say that it runs on a node without a cluster
-//! stack, and the cluster that takes the configuration in does not keep that section.
+//! Finds resources that importing a CIB file would start a second time. The file's status section may show that a resource runs
+//! on an unjoined remote or guest node, but the importing cluster discards that section.
 
 use hafen_cib::{Cib, Element};
 
@@ -8,20 +8,21 @@ use crate::input::status::base_name;
 use crate::model::Variant;
 use crate::run::{Options, unpack};
 
-/// So many resources are named.
+/// Limit of resources named in the message.
 const NAMED_MAXIMUM: usize = 10;
 
-/// Why a configuration must not be taken in.
+/// The reason to reject a configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SecondStarts {
-    /// What would be started a second time, and where it may run.
+    /// Names the resources that would start twice, and the nodes that they may run on.
     pub message: String,
-    /// What to do about it.
+    /// The suggested fix.
     pub mend: String,
 }
 
-/// Resources that may run on a remote or guest node, as `status` says, and that hosts would start without that section.
-/// Maintenance of the whole cluster does not count: when it ends, all of them would start. `now` is in seconds since 1970.
+/// Finds resources that may run on a remote or guest node according to `status`, and that hosts would start once that section is
+/// discarded. Cluster-wide maintenance mode is ignored, because they would all start when it ends. `now` is in seconds since
+/// 1970.
 #[must_use]
 pub fn second_starts(cib: &Cib, status: Element<'_>, now: u64) -> Option<SecondStarts> {
     if !status.descendants().any(|element| element.name() == "lrm_rsc_op") {

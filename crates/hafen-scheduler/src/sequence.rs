@@ -1,17 +1,17 @@
-//! The order in which the steps of a plan come about.
+//! The order in which a simulation executes a plan's actions.
 
 use std::collections::BTreeSet;
 
 use crate::plan::{Action, Plan};
 
-/// The order in which a plan's steps come about when each takes no time: the list of steps is gone through again and
-/// again, and what is ready happens.
+/// Yields a plan's actions as if each took no time. The order is that of scanning the list repeatedly and executing every action
+/// that is ready.
 pub(crate) struct Sequence {
-    /// What can happen: the round, and the place in the list.
+    /// Ready actions, as scan round and index.
     ready: BTreeSet<(u64, usize)>,
-    /// For how many others each step waits.
+    /// Number of unfinished inputs of each action.
     waiting: Vec<usize>,
-    /// Who waits for it.
+    /// Indices of the actions that wait for each action.
     followers: Vec<Vec<u32>>,
 }
 
@@ -34,7 +34,7 @@ impl Sequence {
         sequence
     }
 
-    /// The next step, as its place in the list; what waited for it alone is ready from then on.
+    /// Returns the index of the next action, and marks that action as complete.
     pub(crate) fn next(&mut self) -> Option<usize> {
         let (round, at) = self.ready.pop_first()?;
         for follower in std::mem::take(&mut self.followers[at]) {
@@ -42,7 +42,7 @@ impl Sequence {
             let Some(count) = self.waiting.get_mut(follower) else { continue };
             *count -= 1;
             if *count == 0 {
-                // What stands before this step in the list has to wait until the list is gone through again.
+                // An action earlier in the list has to wait for the next round.
                 self.ready.insert((if follower > at { round } else { round + 1 }, follower));
             }
         }
@@ -51,8 +51,8 @@ impl Sequence {
 }
 
 impl Plan {
-    /// The actions in the order in which they come about when each takes no time; those that wait for each other in a
-    /// circle are left out.
+    /// Returns the actions in the order in which they run if each takes no time. Actions that never become ready, such as those
+    /// on a cycle, are omitted.
     #[must_use]
     pub fn in_order(&self) -> Vec<&Action> {
         let mut sequence = Sequence::of(self);
@@ -90,7 +90,7 @@ mod tests {
 
     #[test]
     fn what_becomes_ready_behind_happens_in_the_same_round() {
-        // 3 frees 1, which stands before it, and 4, which stands behind it; 2 stands before 4 and needs nothing.
+        // Action 3 unblocks 1, which precedes it in the list, and 4, which follows it. Action 2 has no inputs.
         assert_eq!(order(&plan(&[&[3], &[], &[], &[3]])), [1, 2, 3, 0]);
         // The next round begins only when the list is at its end.
         assert_eq!(order(&plan(&[&[2], &[], &[1], &[2]])), [1, 3, 0, 2]);

@@ -1,4 +1,5 @@
-//! Whether a resource that a constraint moves gets where it is to go, and whether it stays there when the constraint is gone.
+//! Checks whether a move constraint takes a resource to its target, and whether the resource stays there once the constraint is
+//! removed.
 
 use std::collections::BTreeSet;
 
@@ -10,34 +11,34 @@ use crate::model::{Cluster, NodeIndex, ResourceId, Role};
 use crate::playing::carried_out;
 use crate::run::{self, Options};
 
-/// So many plans are played out, one after the other, until nothing is left to do.
+/// Limit of successive plans to simulate.
 pub(crate) const PLANS_MAXIMUM: usize = 8;
 
-/// A move that is to be looked at.
+/// A move to check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Moving {
-    /// What moves: a primitive, a group, or a clone.
+    /// The ID of a primitive, group or clone.
     pub resource: String,
-    /// Where to.
+    /// The target host.
     pub host: String,
-    /// Whether it is about where it is promoted.
+    /// Whether only the promoted role moves.
     pub promoted: bool,
     /// The ids of the constraints that move it.
     pub constraints: Vec<String>,
 }
 
-/// What becomes of a move whose constraints are taken away when it is done.
+/// The outcome of a move whose constraints are removed afterwards.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Settling {
-    /// It gets there, and stays there without them; the names of what runs there then: its members, its instances.
+    /// The resource arrives and stays. Contains the names of its members or instances on the target.
     Stays(BTreeSet<String>),
-    /// It does not get there; why, as the cluster with the constraints decides.
+    /// The resource does not arrive. The explanation is for the cluster with the constraints.
     NeverThere(Box<Explanation>),
-    /// It gets there, and leaves again without them; why, as the cluster without them decides.
+    /// The resource arrives, but leaves again. The explanation is for the cluster without the constraints.
     Leaves(Box<Explanation>),
 }
 
-/// Plays a move out. The CIB has its constraints; `now` is in seconds since 1970.
+/// Simulates a move. The CIB must contain the move's constraints. `now` is in seconds since 1970.
 ///
 /// # Errors
 ///
@@ -57,7 +58,7 @@ pub fn settle(cib: &Cib, now: u64, moving: &Moving) -> Result<Settling, Unknown>
     })
 }
 
-/// Whether it runs where it is to go, as the CIB's status tells: all that is expected there, an instance of a clone.
+/// Whether the status shows the resource on its target: all `expected` parts, or for a clone any instance.
 #[must_use]
 pub fn has_arrived(cib: &Cib, now: u64, moving: &Moving, expected: &BTreeSet<String>) -> bool {
     let present = View::of(cib, now, false);
@@ -65,7 +66,7 @@ pub fn has_arrived(cib: &Cib, now: u64, moving: &Moving, expected: &BTreeSet<Str
         && (present.is_clone(moving) || expected.is_subset(&present.names_there(moving)))
 }
 
-/// Why it would leave the host where it runs now if its constraints were taken away; nothing where it would stay.
+/// Explains why the resource would leave the target host if the move's constraints were removed. Returns `None` if it would stay.
 ///
 /// # Errors
 ///
@@ -82,7 +83,7 @@ pub fn leaves(cib: &Cib, now: u64, moving: &Moving) -> Result<Option<Explanation
     }
     let mut why = explain(&free, now, &moving.resource, Some(&moving.host))?;
     let elsewhere = |part: &crate::explain::Part| part.planned_on.as_ref() != Some(&moving.host);
-    // An instance that was always elsewhere is no news; what is demoted in its place is.
+    // Omit instances that were never on the target. Keep all for a promotion, where an instance may be demoted without moving.
     if !moving.promoted && why.parts.iter().any(elsewhere) {
         why.parts.retain(|part| elsewhere(part) && part.running_on.contains(&moving.host));
     }
@@ -95,7 +96,7 @@ fn remove(cib: &mut Cib, ids: &[String]) {
     nodes.into_iter().for_each(|node| cib.document_mut().remove(node));
 }
 
-/// A cluster as its status tells it, or as it is planned to be.
+/// The current or the planned state of a cluster.
 struct View<'c> {
     cluster: Cluster<'c>,
     planned: bool,
@@ -111,7 +112,7 @@ impl<'c> View<'c> {
         Self { cluster, planned }
     }
 
-    /// Where a primitive runs, and whether it is promoted there.
+    /// Returns the nodes that a primitive runs on, and whether it is promoted.
     fn places(&self, part: ResourceId) -> (Vec<NodeIndex>, bool) {
         let known = self.cluster.rsc(part);
         if self.planned {
@@ -123,7 +124,7 @@ impl<'c> View<'c> {
                 .collect();
             return (nodes, known.placing.next_role == Role::Promoted);
         }
-        // What is under way is not done: the scheduler counts it as if it were.
+        // The scheduler treats a pending start, migration or promotion as done, so exclude those.
         let under_way = known.pending_task.as_ref().map(|(task, node)| (task.as_str(), *node));
         let is_coming =
             |node: &NodeIndex| matches!(under_way, Some(("start" | "migrate_from", place)) if place == *node);
@@ -132,7 +133,7 @@ impl<'c> View<'c> {
         (nodes, known.role == Role::Promoted && !promoting)
     }
 
-    /// The names of the parts that run on the host of the move; for one that is about promotion, that are promoted there.
+    /// Returns the names of the parts that run on the target host. For a move of the promoted role, they must be promoted there.
     fn names_there(&self, moving: &Moving) -> BTreeSet<String> {
         let Some(host) = self.cluster.node_by_name(&moving.host) else { return BTreeSet::new() };
         let counts = |part: &ResourceId| {
@@ -153,7 +154,7 @@ impl<'c> View<'c> {
         self.cluster.parts_of(&moving.resource).iter().any(|part| self.cluster.clone_of(*part).is_some())
     }
 
-    /// Those of a clone's instances that are elsewhere do not matter; anything else runs nowhere else.
+    /// Whether the resource runs on the target host and, unless it is a clone, on no other.
     fn runs_there(&self, moving: &Moving) -> bool {
         let there = self.names_there(moving);
         let is_here_alone = || {
@@ -165,7 +166,7 @@ impl<'c> View<'c> {
         !there.is_empty() && (self.is_clone(moving) || is_here_alone())
     }
 
-    /// What runs here, and does not in the other.
+    /// Returns the parts that run in this view but not in `other`.
     fn lost(&self, other: &Self, moving: &Moving) -> BTreeSet<String> {
         &self.names_running(moving) - &other.names_running(moving)
     }

@@ -1,4 +1,4 @@
-//! What the state of a resource amounts to, and what it is called.
+//! Derives a resource's state and its labels for display.
 
 use crate::input::status::base_name;
 use crate::model::{Cluster, ResourceId, Role, Variant};
@@ -28,7 +28,7 @@ impl Cluster<'_> {
         let known = self.rsc(resource);
         known.running_on.iter().any(|node| {
             let node = self.node(*node);
-            // What runs on a lost node counts: nobody has proven that it stopped.
+            // A resource on an unclean node counts as active, because it is not proven to have stopped.
             node.unclean || node.online || !known.managed
         })
     }
@@ -43,12 +43,12 @@ impl Cluster<'_> {
         }
     }
 
-    /// The role that the administrator wants, as written.
+    /// Returns `target-role` as configured.
     pub fn wanted_role(&self, resource: ResourceId) -> Option<Role> {
         self.rsc(resource).meta.get("target-role").and_then(|text| Role::parse(text))
     }
 
-    /// The operation under way, worded as a state.
+    /// Returns the state name for a pending operation, such as "Starting".
     pub fn pending_state(&self, resource: ResourceId) -> Option<&'static str> {
         Some(match self.rsc(resource).pending_task.as_ref()?.0.as_str() {
             "start" | "migrate_from" => "Starting",
@@ -60,18 +60,18 @@ impl Cluster<'_> {
         })
     }
 
-    /// The operation under way, where it does not change the state.
+    /// Returns "Monitoring" if a monitor is pending.
     pub fn pending_check(&self, resource: ResourceId) -> Option<&'static str> {
         (self.rsc(resource).pending_task.as_ref()?.0 == "monitor").then_some("Monitoring")
     }
 
-    /// The name by which people know a resource: instances that are all alike go without their number.
+    /// Returns the display name. Instances of anonymous clones are shown without their number.
     pub fn shown_name(&self, resource: ResourceId) -> &str {
         let known = self.rsc(resource);
         if known.unique || known.instance.is_none() { &known.id } else { base_name(&known.id) }
     }
 
-    /// `ocf:heartbeat:IPaddr2`.
+    /// Returns the agent's full name, such as `ocf:heartbeat:IPaddr2`.
     pub fn agent_of(&self, resource: ResourceId) -> String {
         let known = self.rsc(resource);
         match &known.provider {
@@ -80,12 +80,13 @@ impl Cluster<'_> {
         }
     }
 
-    /// What is being done to it where something is, else its role.
+    /// Returns the state name for a pending operation, or else the role.
     pub(crate) fn state_word(&self, resource: ResourceId) -> &'static str {
         self.pending_state(resource).unwrap_or(self.shown_role(resource).name())
     }
 
-    /// What there is to say of it wherever it is; with `pending`, also what is under way and does not change its state.
+    /// Returns the labels that do not depend on a node, such as "disabled" or "unmanaged". With `pending`, includes a pending
+    /// monitor.
     pub fn own_marks(&self, resource: ResourceId, pending: bool) -> Vec<&'static str> {
         let known = self.rsc(resource);
         let mut marks: Vec<&str> = self.pending_check(resource).filter(|_| pending).into_iter().collect();

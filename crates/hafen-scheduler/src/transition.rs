@@ -1,8 +1,8 @@
-//! What a plan does to each node and resource, with the word that describes it.
+//! The transition summary: the planned change of each node and resource.
 
 use crate::model::{ActionId, Cluster, NodeIndex, Recovery, ResourceId, Role, Task, Variant};
 
-/// What happens to a resource.
+/// The kind of a planned change of a resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verb {
     Start,
@@ -17,40 +17,34 @@ pub enum Verb {
     Reload,
 }
 
-/// What is done to a resource.
+/// A planned change of a resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
-    /// The resource.
     pub resource: ResourceId,
-    /// What happens to it.
     pub verb: Verb,
-    /// Where it is.
+    /// The current node.
     pub from: Option<NodeIndex>,
-    /// Where it will be.
+    /// The planned node.
     pub to: Option<NodeIndex>,
     /// The action that carries the change out.
     pub(crate) action: Option<ActionId>,
-    /// The action that knows why.
+    /// The action that has the reason, if that is not `action`.
     pub(crate) source: Option<ActionId>,
-    /// What the resource's role was.
+    /// The current role.
     pub role: Role,
-    /// What its role will be.
     pub next_role: Role,
 }
 
-/// Fencing, or shutting down.
+/// A planned fencing of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeChange {
-    /// What is done, in words: `Fence (reboot)`.
+    /// The description, such as `Fence (reboot)`.
     pub task: String,
-    /// To whom.
     pub node: NodeIndex,
-    /// Why, where that is known.
     pub reason: Option<String>,
 }
 
 impl Verb {
-    /// The word for it.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -69,7 +63,7 @@ impl Verb {
 }
 
 impl Cluster<'_> {
-    /// What is done to nodes.
+    /// Returns the planned fencing actions.
     #[must_use]
     pub fn node_changes(&self) -> Vec<NodeChange> {
         let mut changes = Vec::new();
@@ -87,19 +81,19 @@ impl Cluster<'_> {
         changes
     }
 
-    /// Why a change happens, and whether it cannot.
+    /// Returns the reason for a change, and whether the change is blocked.
     pub fn why(&self, change: &Change) -> (Option<String>, bool) {
         let source = change.source.or(change.action);
         let reason = source.and_then(|source| self.reason_text(source));
         (reason, change.action.is_none_or(|action| !self.act(action).runnable))
     }
 
-    /// What is done to resources.
+    /// Returns the planned changes of all primitives.
     #[must_use]
     pub fn changes(&self) -> Vec<Change> {
         let mut changes = Vec::new();
         for top in &self.top {
-            // Assigning has put the instances of clones into an order of its own.
+            // The assignment phase reorders clone instances, so sort them by number again.
             let mut instances = self.rsc(*top).children.clone();
             if self.rsc(*top).variant == Variant::Clone {
                 instances.sort_by_key(|instance| self.rsc(*instance).instance);
@@ -128,7 +122,7 @@ impl Cluster<'_> {
         if !known.managed || (current.is_none() && (next.is_none() || known.orphan)) {
             return;
         }
-        // Planning a recovery leaves a role of "stopped" on what is active.
+        // Planning a recovery leaves an active resource with the role `Stopped`.
         let role = if current.is_some() && known.role <= Role::Stopped { Role::Started } else { known.role };
         let mut telling = Telling {
             changes,
@@ -144,7 +138,7 @@ impl Cluster<'_> {
         let possible = telling.start.is_some_and(|start| self.act(start).runnable);
         telling.stop = match current {
             Some(current) if possible => self.action_on(resource, Task::Stop, current).or_else(|| {
-                // It stays there, but stops elsewhere.
+                // With `stop_unexpected`, the resource stays on this node but stops on others.
                 let unexpected = known.recovery == Recovery::StopUnexpected;
                 unexpected.then(|| self.actions_of(resource, Task::Stop, 0).next()).flatten()
             }),
@@ -161,7 +155,7 @@ impl Cluster<'_> {
         action.is_some_and(|action| !self.act(action).optional)
     }
 
-    /// Which of a stop and a start that replaces it knows why: the stop, if it has a reason.
+    /// Returns the action that has the reason for a stop: the stop itself if it has one, otherwise the start.
     fn who_knows(&self, stop: Option<ActionId>, start: Option<ActionId>) -> Option<ActionId> {
         stop.filter(|stop| self.act(*stop).reason.is_some()).or(start)
     }
@@ -219,7 +213,7 @@ impl Cluster<'_> {
     }
 }
 
-/// What is told about one resource.
+/// Context for collecting the changes of one resource.
 struct Telling<'c> {
     changes: &'c mut Vec<Change>,
     resource: ResourceId,

@@ -1,4 +1,4 @@
-//! Where the resources of a CIB are now, as its status tells.
+//! The current location and state of each resource, from a CIB's status.
 
 use hafen_cib::Cib;
 
@@ -7,46 +7,42 @@ use crate::hash_order::hash_order;
 use crate::model::{Replica, ResourceId, Role, Variant};
 use crate::run::{self, Options};
 
-/// A resource as it is configured, with its instances.
+/// The state of a resource or of one clone instance.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Whereabouts {
-    /// Its id; an instance of a clone has a number after it.
+    /// The ID, with the instance number for a clone instance.
     pub id: String,
-    /// Its id as it is configured.
+    /// The configured ID.
     pub name: String,
-    /// Its name in histories: instances that are alike share one.
+    /// The name in histories. Instances of an anonymous clone share one.
     pub history: String,
-    /// Whether its instances (if it is one) are told apart.
+    /// False for an anonymous clone and its instances.
     pub is_unique: bool,
-    /// Whether the configuration says that the cluster is to leave it alone, or something made it do so.
+    /// Whether the resource is unmanaged, by configuration or for another reason.
     pub is_unmanaged: bool,
     /// The names of the hosts that have a history of it.
     pub known_on: Vec<String>,
-    /// The position of what contains it.
+    /// Index of the parent in the list.
     pub parent: Option<usize>,
-    /// The positions of what it contains.
+    /// Indices of the children in the list.
     pub children: Vec<usize>,
-    /// Whether it is a primitive.
     pub is_primitive: bool,
-    /// Whether it is a clone.
     pub is_clone: bool,
     /// The names of the hosts where it is active.
     pub hosts: Vec<String>,
-    /// Whether it is promoted there.
     pub promoted: bool,
-    /// Whether it is a group.
     pub is_group: bool,
     /// Whether it is a bundle, which counts as a clone, too.
     pub is_bundle: bool,
     /// The agent of a primitive (`ocf:heartbeat:IPaddr2`).
     pub agent: String,
-    /// Its state, as `crm_mon` words it: the role (`Started`, `Stopped`, …), or what is being done to it (`Starting`, …).
+    /// The state as `crm_mon` shows it: the role (`Started`, `Stopped`, …) or the pending operation (`Starting`, …).
     pub state: &'static str,
-    /// Something of it failed, and is not recovered.
+    /// Whether the resource has failed and is not recovered yet.
     pub has_failed: bool,
-    /// What else there is to say, as `crm_mon` words it: `disabled`, `blocked`, `maintenance`, `unmanaged`, ….
+    /// Further labels as `crm_mon` shows them: `disabled`, `blocked`, `maintenance`, `unmanaged`, ….
     pub marks: Vec<&'static str>,
-    /// It is not configured any more, and still known on a host.
+    /// Whether the resource was removed from the configuration but still has a history.
     pub is_orphan: bool,
 }
 
@@ -61,7 +57,7 @@ pub fn whereabouts(cib: &Cib, now: u64) -> Vec<Whereabouts> {
 pub fn whereabouts_with(cib: &Cib, now: u64, options: Options) -> Vec<Whereabouts> {
     let now: Seconds = i64::try_from(now).unwrap_or(i64::MAX);
     let cluster = run::unpack(cib, now, options);
-    // A bundle is told like a clone that has all the parts of its replicas.
+    // A bundle is reported like a clone whose children are all the parts of its replicas.
     let children = |id: ResourceId| -> Vec<ResourceId> {
         let resource = cluster.rsc(id);
         match resource.variant {

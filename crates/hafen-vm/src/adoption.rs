@@ -1,4 +1,4 @@
-//! Changing a resource from an agent of resource-agents to Hafen's own, in the configuration.
+//! Adoption: switches a VM resource in the CIB from an agent of resource-agents to Hafen's own.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use crate::free_id;
 use crate::inventory::{VmAgent, agent_name};
 use crate::sets::append_set;
 
-/// What `ocf:hafen:libvirt` takes under the same name as `VirtualDomain`.
+/// The parameters that `ocf:hafen:libvirt` and `VirtualDomain` have under the same name.
 const SAME: [&str; 6] = [
     "config",
     "force_stop",
@@ -17,12 +17,12 @@ const SAME: [&str; 6] = [
     "migration_downtime",
     "monitor_scripts",
 ];
-/// The meta attribute that says for which adoption a resource is in maintenance.
+/// The meta attribute that marks a resource as in maintenance for an adoption. Its value is that adoption's `holder`.
 const HELD_FOR: &str = "hafen-adopt";
-/// The meta attribute that says that a machine ran when its adoption began.
+/// The meta attribute that records that a VM was running when its adoption began.
 const WAS_RUNNING: &str = "hafen-adopt-running";
 
-/// The change of agent for one virtual machine, or for all of one template.
+/// The change of agent for one VM, or for all VMs of one template.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Adoption {
     /// The id of the primitive or template that names the agent.
@@ -35,14 +35,14 @@ pub struct Adoption {
     pub is_rewritten: bool,
     /// The parameters without an equivalent, as `name=value`. They are removed.
     pub dropped: Vec<String>,
-    /// The pairs that change: to this name and value, or else they are removed.
+    /// The nvpairs to change, each with its new name and value, or `None` to remove it.
     pairs: Vec<(NodeId, Option<[&'static str; 2]>)>,
 }
 
-/// Why a resource cannot be adopted.
+/// The reason why a resource cannot be adopted.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AdoptionError {
-    /// It has another agent.
+    /// The resource does not exist, or has an agent that cannot be adopted.
     #[error("it is no resource of ocf:heartbeat:VirtualDomain or ocf:heartbeat:Xen")]
     OtherAgent,
     /// Its hypervisor is not supported.
@@ -53,7 +53,7 @@ pub enum AdoptionError {
         "it shares the parameter {0} with another resource by id-ref. Give it parameters of its own first"
     )]
     Shared(String),
-    /// Defaults would no longer apply to it.
+    /// A rule selects the old agent, so its defaults would stop applying.
     #[error(
         "the rule {0} selects its old agent. Set those defaults on the resource, and remove the rule first"
     )]
@@ -64,17 +64,14 @@ fn resolved(element: Element<'_>) -> Element<'_> {
     element.attribute("id-ref").and_then(|id| element.document().by_id(id)).unwrap_or(element)
 }
 
-/// The parameters of a resource or template, also those under rules and of operations.
+/// Returns the parameters of a resource or template, including those under rules and those of operations.
 fn parameters(owner: Element<'_>) -> impl Iterator<Item = Element<'_>> {
     let sets = owner.descendants().filter(|element| element.name() == "instance_attributes");
     sets.flat_map(|set| resolved(set).children_named("nvpair"))
 }
 
 impl Adoption {
-    /// What it takes to adopt a machine.
-    ///
-    /// # Errors
-    /// When that cannot be done without changing something else.
+    /// Plans the adoption of a VM. Fails if that is impossible without changing something else.
     pub fn of(cib: &Cib, vm: &str) -> Result<Self, AdoptionError> {
         let resource = cib.resource(vm).ok_or(AdoptionError::OtherAgent)?;
         let now = VmAgent::named(&agent_name(cib, resource.element()));
@@ -142,8 +139,8 @@ impl Adoption {
         Ok(())
     }
 
-    /// Changes agent and parameters in the CIB that this was made of. The machines in `on_xen` are guests of libvirt's Xen driver,
-    /// which `VirtualDomain` finds without a parameter.
+    /// Changes the agent and the parameters. `cib` must be the CIB that this adoption was planned on. The VMs in `on_xen` run
+    /// under libvirt's Xen driver, which `VirtualDomain` detects without a parameter.
     pub fn rewrite(&self, cib: &mut Cib, on_xen: &[String]) {
         let Some(holder) = node(cib, &self.holder).filter(|_| !self.is_rewritten) else { return };
         let document = cib.document_mut();
@@ -172,12 +169,12 @@ impl Adoption {
         }
     }
 
-    /// The last part of the new agent's name.
+    /// Returns the new agent's type, such as `libvirt`.
     pub fn agent_type(&self) -> &'static str {
         self.agent.as_str().rsplit(':').next().unwrap_or_default()
     }
 
-    /// Puts a resource in maintenance, with a set of its own that outranks the user's.
+    /// Puts a resource in maintenance, with a separate attribute set that outranks the user's.
     pub fn hold(&self, cib: &mut Cib, resource: &str, is_running: bool) {
         let Some(parent) = node(cib, resource) else { return };
         let id = free_id(cib.document(), &format!("{resource}-adoption"));
@@ -198,24 +195,24 @@ impl Adoption {
         .collect()
     }
 
-    /// Whether it has begun and is not complete.
+    /// Whether this adoption has begun and is not complete.
     pub fn is_under_way(&self, cib: &Cib) -> bool {
         !self.holds(cib).is_empty()
     }
 
-    /// The machines whose adoption has begun and is not complete.
+    /// Returns the VMs whose adoption has begun and is not complete.
     pub fn unfinished(cib: &Cib) -> impl Iterator<Item = &str> {
         let all = cib.primitives();
         all.filter(|one| one.meta(HELD_FOR) == one.template().unwrap_or(one.element()).id())
             .map(|one| one.id())
     }
 
-    /// Whether a machine ran when it was put in maintenance.
+    /// Whether a VM was running when it was put in maintenance.
     pub fn was_running(cib: &Cib, machine: &str) -> bool {
         cib.resource(machine).is_some_and(|resource| resource.meta(WAS_RUNNING).is_some())
     }
 
-    /// Ends the maintenance. What somebody added to our sets meanwhile stays.
+    /// Ends the maintenance. Pairs that a user has added to the adoption's sets are kept.
     pub fn release(&self, cib: &mut Cib) {
         let is_ours = |pair: &Element<'_>| {
             matches!(pair.attribute("name"), Some("maintenance" | HELD_FOR | WAS_RUNNING))

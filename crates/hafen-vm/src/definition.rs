@@ -1,4 +1,4 @@
-//! A virtual machine's definition, and the resource that stands for it.
+//! The definition of an `ocf:hafen:qemu` VM, and its conversion to and from a CIB resource.
 
 use std::collections::BTreeMap;
 
@@ -7,37 +7,34 @@ use hafen_cib::{Cib, Document, Element, NodeId};
 use crate::free_id;
 use crate::sets::{append_operations, append_set, values};
 
-/// A virtual machine that `ocf:hafen:qemu` runs.
+/// A VM that `ocf:hafen:qemu` runs.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct VmDefinition {
-    /// Its name, which is also the resource's id.
+    /// The VM's name, which is also the resource's id.
     pub name: String,
-    /// Its memory in MiB.
     pub memory_mib: u64,
-    /// Its virtual processors.
     pub cpus: u32,
     /// A Linux kernel to boot directly.
     pub kernel: Option<String>,
-    /// The kernel's initramfs.
     pub initrd: Option<String>,
     /// The kernel's command line.
     pub append: Option<String>,
-    /// Disks on storage that all hosts share, in the guest's order.
+    /// The disks in the order in which the guest sees them. All hosts must share their storage.
     pub disks: Vec<String>,
-    /// Where its serial port goes: a log file, or a socket when it ends in `.sock`.
+    /// The serial port's log file, or its socket if the path ends in `.sock`.
     pub serial: Option<String>,
-    /// The shared folder of the receivers; without it the virtual machine cannot migrate live.
+    /// The shared folder with the receivers' sockets. Without it the VM cannot migrate live.
     pub migrate_dir: Option<String>,
     /// The agent's other parameters.
     pub other_parameters: BTreeMap<String, String>,
-    /// Meta attributes, beside `allow-migrate`.
+    /// The meta attributes other than `allow-migrate`.
     pub meta: BTreeMap<String, String>,
 }
 
-/// Why a definition makes no resource.
+/// The reason why a definition cannot become a resource.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DefinitionError {
-    /// The name cannot be an id.
+    /// The name is not a valid id.
     #[error(
         "'{0}' is no name for a virtual machine: begin with a letter, then up to 63 letters, digits, '-', '_', '.'"
     )]
@@ -48,22 +45,21 @@ pub enum DefinitionError {
     /// A value is out of its range.
     #[error("{what} must be {wanted}, not '{value}'")]
     Value {
-        /// Of what.
+        /// The name of the setting.
         what: &'static str,
-        /// What was given.
         value: String,
-        /// What is allowed.
+        /// A description of the allowed values.
         wanted: &'static str,
     },
-    /// Two parts do not go together.
+    /// The settings are not valid in this combination.
     #[error("{0}")]
     Combination(&'static str),
 }
 
-/// The operations with their times: name, interval and timeout.
+/// Each operation's name, interval and timeout.
 ///
-/// start ends when QEMU runs the guest; stop waits two thirds of its time for the guest's own shutdown; a live migration
-/// of much memory takes minutes.
+/// A start ends when QEMU runs the VM. A stop waits two thirds of its timeout for the guest to shut down. A live migration of
+/// much memory takes minutes.
 const OPERATIONS: [(&str, &str, &str); 5] = [
     ("start", "0s", "60s"),
     ("stop", "0s", "120s"),
@@ -75,7 +71,7 @@ const OPERATIONS: [(&str, &str, &str); 5] = [
 /// Parameters that have a field of their own.
 const FIELDS: [&str; 8] = ["memory", "cpus", "kernel", "initrd", "append", "disk", "serial", "migrate_dir"];
 
-/// Refuses a name that is no id, or that a hypervisor would not take.
+/// Refuses a name that is not a valid id, or that a hypervisor would not accept.
 pub fn check_name(name: &str) -> Result<(), DefinitionError> {
     let is_word = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     let begins_well = name.starts_with(|first: char| first.is_ascii_alphabetic());
@@ -86,12 +82,12 @@ pub fn check_name(name: &str) -> Result<(), DefinitionError> {
 }
 
 impl VmDefinition {
-    /// A definition with a name, memory and one processor, and nothing else.
+    /// Returns a definition with one CPU and no other settings.
     pub fn new(name: &str, memory_mib: u64) -> Self {
         Self { name: name.to_owned(), memory_mib, cpus: 1, ..Self::default() }
     }
 
-    /// What is wrong with the definition by itself.
+    /// Validates the definition on its own, without a CIB.
     pub fn check(&self) -> Result<(), DefinitionError> {
         check_name(&self.name)?;
         let range = |what, value: String, wanted| Err(DefinitionError::Value { what, value, wanted });
@@ -115,7 +111,7 @@ impl VmDefinition {
         Ok(())
     }
 
-    /// The agent's parameters, by name.
+    /// Returns the agent's parameters as names and values.
     fn parameters(&self) -> Vec<(&str, String)> {
         let mut parameters = vec![("memory", self.memory_mib.to_string()), ("cpus", self.cpus.to_string())];
         let disks = self.disks.join(" ");
@@ -133,7 +129,7 @@ impl VmDefinition {
         parameters
     }
 
-    /// Adds the resource to a configuration; its element.
+    /// Adds the resource to a CIB, and returns its element.
     pub fn add_to(&self, cib: &mut Cib) -> Result<NodeId, DefinitionError> {
         self.check()?;
         if cib.document().by_id(&self.name).is_some() {
@@ -143,7 +139,7 @@ impl VmDefinition {
         Ok(self.append_to(cib.document_mut(), resources))
     }
 
-    /// The resource as XML, by itself.
+    /// Returns the resource as standalone XML.
     pub fn to_xml(&self) -> Result<String, DefinitionError> {
         self.check()?;
         let mut document = Document::new("resources");
@@ -174,8 +170,8 @@ impl VmDefinition {
         primitive
     }
 
-    /// The definition that a `primitive` of `ocf:hafen:qemu` stands for; none for any other element, or when it has no
-    /// name. Values that are no numbers become the agent's defaults, as the agent would then refuse them itself.
+    /// Reads the definition from a `primitive` of `ocf:hafen:qemu`. Returns `None` for any other element, or one without an id.
+    /// An invalid number is replaced by the agent's default, since the agent refuses it itself.
     pub fn from_element(primitive: Element<'_>) -> Option<Self> {
         let is = |name: &str, value: &str| primitive.attribute(name) == Some(value);
         let is_ours = is("class", "ocf") && is("provider", "hafen") && is("type", "qemu");

@@ -1,11 +1,11 @@
-//! The virtual machines of a configuration.
+//! Finds the VM resources in a CIB.
 
 use hafen_cib::{Cib, Element};
 
 use crate::definition::VmDefinition;
 use crate::sets::values;
 
-/// The agent that runs a virtual machine.
+/// An agent that runs VMs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum VmAgent {
     /// `ocf:hafen:qemu`
@@ -24,12 +24,12 @@ impl VmAgent {
     const ALL: [Self; 5] =
         [Self::HafenQemu, Self::HafenLibvirt, Self::HafenXen, Self::VirtualDomain, Self::Xen];
 
-    /// The agent of that name (`ocf:hafen:qemu`), if it runs virtual machines.
+    /// Returns the agent with this full name, such as `ocf:hafen:qemu`, if it runs VMs.
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|agent| agent.as_str() == name)
     }
 
-    /// The parameter that names a machine's definition, where that is a file.
+    /// Returns the parameter with the path of a VM's definition file, if the agent has one.
     pub fn file_parameter(self) -> Option<&'static str> {
         match self {
             Self::HafenQemu => None,
@@ -38,7 +38,7 @@ impl VmAgent {
         }
     }
 
-    /// The agent's name as configurations write it.
+    /// Returns the agent's full name.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::HafenQemu => "ocf:hafen:qemu",
@@ -50,25 +50,26 @@ impl VmAgent {
     }
 }
 
-/// What says which agent a primitive has: itself, or its template.
+/// Returns the element that names a primitive's agent: its template, or else the primitive itself.
 fn typed<'c>(cib: &'c Cib, primitive: Element<'c>) -> Element<'c> {
     let template = primitive.attribute("template").and_then(|id| cib.document().by_id(id));
     template.unwrap_or(primitive)
 }
 
-/// The name of a primitive's agent: `ocf:hafen:qemu`, `systemd:nginx`.
+/// Returns the full name of a primitive's agent, such as `ocf:hafen:qemu` or `systemd:nginx`.
 pub fn agent_name(cib: &Cib, primitive: Element<'_>) -> String {
     let typed = typed(cib, primitive);
     let parts = ["class", "provider", "type"].into_iter().filter_map(|part| typed.attribute(part));
     parts.collect::<Vec<_>>().join(":")
 }
 
-/// The name that the process of a virtual machine goes by: what its agent was told, or else the resource's id.
+/// Returns the name under which a VM runs: the parameter `name`, or else its file's name without the extension, or else the
+/// resource's id.
 pub fn process_name(cib: &Cib, primitive: Element<'_>) -> Option<String> {
     let agent = VmAgent::named(&agent_name(cib, primitive))?;
     let parameters = values(primitive, "instance_attributes");
     let told = |wanted: &str| parameters.iter().find(|(name, _)| *name == wanted).map(|(_, value)| *value);
-    // Both kinds of files are named after their machine.
+    // Both libvirt's and xl's files are usually named after their VM.
     let named = agent.file_parameter().and_then(told).and_then(|path| {
         let name = path.rsplit('/').next()?;
         Some(name.strip_suffix(".xml").or_else(|| name.strip_suffix(".cfg")).unwrap_or(name))
@@ -76,29 +77,28 @@ pub fn process_name(cib: &Cib, primitive: Element<'_>) -> Option<String> {
     told("name").or(named).or_else(|| primitive.id()).map(str::to_owned)
 }
 
-/// A virtual machine of a configuration.
+/// A VM resource in a CIB.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VirtualMachine {
     /// The resource's id.
     pub id: String,
-    /// The agent that runs it.
     pub agent: VmAgent,
     /// Whether it may migrate live.
     pub allow_migrate: bool,
-    /// Whether it should run, as far as `target-role` says.
+    /// False if `target-role` is `Stopped`.
     pub should_run: bool,
-    /// Whether the cluster manages it, as far as its own meta attributes say.
+    /// The meta attribute `is-managed`. Maintenance mode is not considered.
     pub is_managed: bool,
-    /// Its definition, when it is one of `ocf:hafen:qemu`.
+    /// The definition, if the agent is `ocf:hafen:qemu`.
     pub definition: Option<VmDefinition>,
 }
 
-/// Whether a value means yes, in one of Pacemaker's spellings.
+/// Whether a value is true in one of Pacemaker's spellings.
 fn is_true(text: &str) -> bool {
     hafen_cib::values::parse_boolean(text) == Some(true)
 }
 
-/// All virtual machines, in the configuration's order; also those in groups and clones, and those made from templates.
+/// Returns all VMs in the CIB's order, including those in groups and clones, and those that use a template.
 pub fn virtual_machines(cib: &Cib) -> Vec<VirtualMachine> {
     let elements = cib.resources().into_iter().flat_map(Element::descendants);
     elements
@@ -107,7 +107,7 @@ pub fn virtual_machines(cib: &Cib) -> Vec<VirtualMachine> {
         .collect()
 }
 
-/// The virtual machine of this name.
+/// Returns the VM with this resource id.
 pub fn virtual_machine(cib: &Cib, id: &str) -> Option<VirtualMachine> {
     view(cib, cib.resource(id).map(|resource| resource.element()).filter(|one| one.name() == "primitive")?)
 }
@@ -118,7 +118,7 @@ fn view(cib: &Cib, primitive: Element<'_>) -> Option<VirtualMachine> {
     let defaults = cib.configuration().and_then(|configuration| configuration.child("rsc_defaults"));
     let containers =
         std::iter::successors(primitive.parent(), |parent| parent.parent().filter(|up| up.name() != "cib"));
-    // What is said nearer to the resource counts.
+    // The source that is nearest to the resource takes precedence.
     let mut sources = vec![primitive];
     sources.extend(template);
     sources.extend(containers.filter(|element| ["group", "clone", "master"].contains(&element.name())));

@@ -1,6 +1,6 @@
-//! `pure` — virtual machines as users see them: a definition becomes a resource of the CIB and comes back from it.
+//! `pure` — VMs as users see them: converts a definition to a CIB resource and back.
 //!
-//! Functions that change a [`hafen_cib::Cib`] leave its version alone: whoever commits the change raises it.
+//! Functions that change a [`hafen_cib::Cib`] leave its version unchanged. The caller that commits the change raises it.
 
 mod adoption;
 mod definition;

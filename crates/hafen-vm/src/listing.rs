@@ -1,4 +1,4 @@
-//! What a host's hypervisor runs, matched against the cluster's VMs.
+//! The types for listing a host's domains, matched against the cluster's VMs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
@@ -12,14 +12,13 @@ use crate::{DEFINITION, DEFINITION_BYTES_MAXIMUM, VmAgent, XlConfig, agent_name,
 /// The name and UUID of a domain.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DomainId {
-    /// The domain's name.
     pub name: String,
     /// In lower case, without dashes.
     pub uuid: Option<String>,
 }
 
 impl DomainId {
-    /// The domain of a definition that the cluster keeps, from the value of [`DEFINITION`].
+    /// Reads the domain's name and UUID from a stored definition, the value of [`DEFINITION`].
     pub fn unpack(packed: &str) -> Option<Self> {
         let mut text = String::new();
         unpack(packed).ok()?.take(4 * DEFINITION_BYTES_MAXIMUM as u64).read_to_string(&mut text).ok()?;
@@ -46,16 +45,16 @@ pub struct WatchedVm {
     pub agent: String,
     /// The parameter `name`.
     pub name: Option<String>,
-    /// The path of its definition.
+    /// The path of the VM's definition file.
     pub file: Option<String>,
-    /// The definition that the cluster keeps, packed.
+    /// The definition that is stored in the cluster, packed.
     pub stored: Option<String>,
     /// The parameter `state_dir` of `ocf:hafen:qemu`.
     pub state_dir: Option<String>,
 }
 
 impl WatchedVm {
-    /// All VMs of a configuration.
+    /// Returns all VMs of a CIB.
     pub fn all(cib: &Cib) -> Vec<Self> {
         let watched = |resource: Resource<'_>| {
             let agent = VmAgent::named(&agent_name(cib, resource.element()))?;
@@ -86,7 +85,7 @@ pub struct VmCopy {
     pub started: Option<u64>,
 }
 
-/// Why a VM is paused.
+/// The reason why a VM is paused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Pause {
@@ -100,7 +99,7 @@ pub enum Pause {
 }
 
 impl Pause {
-    /// The rest of a sentence that begins with "it is paused".
+    /// Returns the rest of a sentence that begins with "it is paused".
     pub fn cause(self) -> &'static str {
         match self {
             Self::User => "by a user",

@@ -1,4 +1,4 @@
-//! A text as a value of the configuration: gzip, then base64url without padding. Every tool's quoting leaves that intact.
+//! Packs a text into a CIB value: gzip, then base64url without padding. Every tool's quoting leaves that intact.
 
 use std::io::{Cursor, Read};
 
@@ -8,10 +8,10 @@ use flate2::read::{GzDecoder, GzEncoder};
 
 /// The meta attribute that holds a VM's definition, as [`pack`] writes it.
 pub const DEFINITION: &str = hafen_cib::acl::DEFINITION;
-/// Agents get it in one environment variable.
+/// Limit of the size of a definition's text. Agents get the packed definition in a single environment variable.
 pub const DEFINITION_BYTES_MAXIMUM: usize = 64 << 10;
 
-/// The value for a text.
+/// Compresses and encodes a text.
 pub fn pack(text: &str) -> String {
     let mut bytes = Vec::new();
     // Reading from memory cannot fail.
@@ -19,7 +19,7 @@ pub fn pack(text: &str) -> String {
     URL_SAFE_NO_PAD.encode(bytes)
 }
 
-/// The text of a value. The caller limits how much of it is read.
+/// Returns a reader for the text of a packed value. The caller must limit how much it reads.
 pub fn unpack(packed: &str) -> Result<impl Read, String> {
     let bytes = URL_SAFE_NO_PAD.decode(packed).map_err(|error| error.to_string())?;
     Ok(GzDecoder::new(Cursor::new(bytes)))

@@ -1,11 +1,11 @@
-//! How the VMs that Hafen creates or imports recover from failures.
+//! The default failure recovery of the VMs that Hafen creates or imports.
 
 use hafen_cib::Cib;
 
-/// The meta attribute with the first pause before a resource that has failed on all hosts is started again.
+/// The meta attribute with the initial delay before a resource that has failed on all hosts is started again.
 pub const RETRY_PAUSE: &str = "retry-pause";
 
-/// The meta attributes for a new VM, less those that `rsc_defaults` sets.
+/// Returns the meta attributes for a new VM, except those that `rsc_defaults` sets.
 pub fn recovery_defaults(cib: &Cib) -> Vec<(&'static str, &'static str)> {
     let defaults = cib.root().child("configuration").and_then(|all| all.child("rsc_defaults"));
     let is_set =

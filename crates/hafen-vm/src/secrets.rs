@@ -17,7 +17,7 @@ use crate::{DEFINITION, DEFINITION_BYTES_MAXIMUM, pack, unpack};
 /// The sections with parameters. Node attributes and properties are left alone, since rules read them.
 const SECTIONS: [&str; 4] = ["resources", "rsc_defaults", "op_defaults", "alerts"];
 
-/// A password in a definition. It is quoted, or an item of a quoted list such as xl's `vfb`.
+/// Builds the pattern for a password in a definition. The password is quoted, or is an item of a quoted list such as xl's `vfb`.
 fn password_pattern(escape: &str) -> Option<Regex> {
     let quoted = format!(r#"("(?:{escape}[^"\n])*"|'(?:{escape}[^'\n])*')"#);
     Regex::new(&format!(r#"(?im)(passw(?:or)?d\s*=\s*)(?:{quoted}|[^,\n]*?(,|['"]\s*(?:[,\];#]|/?>|$)|$))"#))
@@ -36,14 +36,14 @@ fn without_passwords(text: &str) -> Option<String> {
     Some(masked.into_owned())
 }
 
-/// The text of a stored definition. `None` if it is too large or no plain text.
+/// Returns the text of a stored definition, or `None` if it is too large or not plain text.
 fn definition_text(packed: &str) -> Option<String> {
     let (mut text, limit) = (String::new(), 4 * DEFINITION_BYTES_MAXIMUM);
     let length = unpack(packed).ok()?.take(limit as u64).read_to_string(&mut text).ok()?;
     (length < limit && !text.contains('\0')).then_some(text)
 }
 
-/// The masked form of a value. `None` if there is nothing to mask.
+/// Returns the masked form of a value, or `None` if there is nothing to mask.
 fn masked(name: &str, value: &str) -> Option<String> {
     if name != DEFINITION {
         return (is_secret(name) && !["", IN_FILE].contains(&value)).then(|| MASK.to_owned());
@@ -72,7 +72,7 @@ fn pairs(document: &Document) -> impl Iterator<Item = Element<'_>> {
     elements.filter(|one| one.name() == "nvpair")
 }
 
-/// The element that an `id-ref` names, or the element itself.
+/// Returns the element that an `id-ref` names, or else the element itself.
 fn resolved(element: Element<'_>) -> Element<'_> {
     element.attribute("id-ref").and_then(|id| element.document().by_id(id)).unwrap_or(element)
 }
@@ -94,7 +94,8 @@ pub fn mask(document: &mut Document, is_shown: impl Fn(Element<'_>) -> bool) {
     }
 }
 
-/// The operation records whose digests cover a secret. A digest would confirm a guessed password, and look like a changed parameter.
+/// Returns the operation records whose digests cover a secret. A digest would confirm a guessed password, and next to a masked
+/// value would indicate a changed parameter.
 fn records_of_masked_resources(document: &Document) -> Vec<NodeId> {
     let has_mask = |set: Element<'_>| {
         set.name() == "instance_attributes"
@@ -121,21 +122,21 @@ fn records_of_masked_resources(document: &Document) -> Vec<NodeId> {
     histories.flat_map(Element::children).map(Element::node).collect()
 }
 
-/// A CIB's XML without any secret. `None` if it cannot be parsed.
+/// Returns a CIB's XML with all secrets masked, or `None` if it cannot be parsed.
 pub fn masked_cib(xml: &str) -> Option<String> {
     let mut document = Document::parse(xml).ok()?;
     mask(&mut document, |_| false);
     Some(document.to_xml())
 }
 
-/// A patchset without secrets, which applies to the masked CIB. `None` if it cannot be parsed.
+/// Returns a patchset with masked secrets, which applies to the masked CIB. Returns `None` if it cannot be parsed.
 pub fn masked_patchset(xml: &str) -> Option<String> {
     let mut document = Document::parse(xml).ok()?;
     let mut values = Vec::new();
     for pair in document.root().descendants().filter(|one| one.name() == "nvpair") {
         let value = pair.attribute("name").zip(pair.attribute("value"));
         let Some(value) = value.and_then(|(name, value)| masked(name, value)) else { continue };
-        // A modification has the value twice.
+        // A modification has the value twice: in its change list and in its result.
         let change = pair.parent().filter(|one| one.name() == "change-result").and_then(Element::parent);
         let listed = change.and_then(|one| one.child("change-list")).into_iter().flat_map(Element::children);
         let listed = listed.filter(|one| one.attribute("name") == Some("value"));
@@ -148,7 +149,7 @@ pub fn masked_patchset(xml: &str) -> Option<String> {
     Some(document.root().to_xml_compact())
 }
 
-/// The pairs that a change gives a masked value, each with the pair that it replaces.
+/// Returns the pairs to which a change gives a masked value, each with the pair that it replaces.
 fn new_masks<'a>(
     before: &'a Cib,
     after: &'a Cib,
@@ -178,7 +179,7 @@ pub fn restore(before: &Cib, after: &mut Cib) {
     }
 }
 
-/// The first pair in which a change would store a mask in place of a secret.
+/// Returns the first pair in which a change would store a mask instead of a secret.
 pub fn stored_mask<'a>(before: &'a Cib, after: &'a Cib) -> Option<Element<'a>> {
     new_masks(before, after).next().map(|(pair, _)| pair)
 }

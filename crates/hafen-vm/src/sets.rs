@@ -1,11 +1,11 @@
-//! Named values of resources: `nvpair`s in sets, by Pacemaker's rules of who wins.
+//! Reads and writes the `nvpair` sets of resources, with Pacemaker's rules of precedence.
 
 use hafen_cib::free_id;
 use hafen_cib::values::Score;
 use hafen_cib::{Document, Element, NodeId};
 
-/// The sets of one kind (`meta_attributes`, `instance_attributes`) of an element that have no rule: highest score first,
-/// references resolved.
+/// Returns an element's sets of one kind (`meta_attributes`, `instance_attributes`) that have no rule. References are resolved,
+/// and the highest score comes first.
 fn plain_sets<'a>(element: Element<'a>, kind: &str) -> Vec<Element<'a>> {
     let own = element.children_named(kind);
     let resolved = own.filter_map(|set| match set.attribute("id-ref") {
@@ -18,7 +18,8 @@ fn plain_sets<'a>(element: Element<'a>, kind: &str) -> Vec<Element<'a>> {
     sets
 }
 
-/// All named values of one kind of an element, in document order; of two values for one name the first counts.
+/// Returns the names and values in an element's sets of one kind, ordered by the set's score and then by position. The first
+/// value of a name wins.
 pub(crate) fn values<'a>(element: Element<'a>, kind: &str) -> Vec<(&'a str, &'a str)> {
     let mut found: Vec<(&str, &str)> = Vec::new();
     for set in plain_sets(element, kind) {
@@ -37,7 +38,7 @@ pub(crate) fn values<'a>(element: Element<'a>, kind: &str) -> Vec<(&'a str, &'a 
     found
 }
 
-/// Appends a set of named values to an element; nothing when there are none.
+/// Appends a set of nvpairs to an element, unless `pairs` is empty.
 pub fn append_set(document: &mut Document, parent: NodeId, kind: &str, id: &str, pairs: &[(&str, &str)]) {
     if pairs.is_empty() {
         return;
@@ -49,7 +50,7 @@ pub fn append_set(document: &mut Document, parent: NodeId, kind: &str, id: &str,
     }
 }
 
-/// Appends operations with their intervals and timeouts.
+/// Appends operations. Each entry of `all` is a name, an interval and a timeout.
 pub fn append_operations(
     document: &mut Document,
     primitive: NodeId,

@@ -1,6 +1,6 @@
-//! Sizes as people type them.
+//! Parses and formats sizes as users type them.
 
-/// A size such as `512`, `4G`, `1.5 GiB` or `20gb`, in MiB. All units are powers of 1024, and none means MiB.
+/// Parses a size such as `512`, `4G`, `1.5 GiB` or `20gb` into MiB. All units are powers of 1024, and the default is MiB.
 pub fn parse_mib(text: &str) -> Result<u64, String> {
     let lower = text.trim().to_ascii_lowercase();
     let (number, unit) = lower.split_at(lower.find(char::is_alphabetic).unwrap_or(lower.len()));
@@ -19,7 +19,7 @@ pub fn parse_mib(text: &str) -> Result<u64, String> {
     mib().ok_or_else(|| "expected a size such as 512M, 4G or 1.5T".to_owned())
 }
 
-/// A size in the largest unit that is exact.
+/// Formats a size in GiB if that is exact, and otherwise in MiB.
 pub fn format_mib(mib: u64) -> String {
     if mib > 0 && mib.is_multiple_of(1024) { format!("{} GiB", mib / 1024) } else { format!("{mib} MiB") }
 }

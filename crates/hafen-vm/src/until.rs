@@ -1,33 +1,33 @@
-//! The time until which a migration holds.
+//! Parses and formats the time at which the constraint of a manual move expires.
 
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Span, Timestamp};
 
-/// Why a text names no time.
+/// The reason why a text is not a valid expiry time.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum UntilError {
-    /// It has no known form.
+    /// The text is neither a duration nor a date.
     #[error(
         "'{0}' is no time: give a duration (90m, 2h, 1d, PT1H30M) or a date (2026-12-31, 2026-12-31 18:00)"
     )]
     Form(String),
-    /// It has passed.
+    /// The time is not in the future.
     #[error("'{0}' is not in the future")]
     Past(String),
-    /// It is beyond the year 9999.
+    /// The time is beyond the year 9999.
     #[error("'{0}' is too far away")]
     TooFar(String),
 }
 
-/// The time in seconds since the epoch as the CIB's date expressions write it: `2026-11-22 17:44:58Z`.
+/// Formats seconds since the Unix epoch as the CIB's date expressions do: `2026-11-22 17:44:58Z`.
 pub fn format_until(seconds: i64) -> Option<String> {
     let timestamp = Timestamp::from_second(seconds).ok()?;
     Some(timestamp.strftime("%Y-%m-%d %H:%M:%SZ").to_string())
 }
 
-/// Reads the end of a migration: a duration from now on, or a date, in UTC unless it names an offset. Seconds since the
-/// epoch, as `now` is.
+/// Parses an expiry time: a duration from `now`, or a date, which is in UTC unless it has an offset. `now` and the result are in
+/// seconds since the Unix epoch.
 pub fn parse_until(text: &str, now: i64) -> Result<i64, UntilError> {
     let text = text.trim();
     let end = parse_date(text).or_else(|| parse_duration(text, now));
@@ -38,7 +38,7 @@ pub fn parse_until(text: &str, now: i64) -> Result<i64, UntilError> {
     format_until(end).map(|_| end).ok_or_else(|| UntilError::TooFar(text.to_owned()))
 }
 
-/// A date in one of ISO 8601's forms, in UTC unless it names an offset.
+/// Parses an ISO 8601 date, which is in UTC unless it has an offset.
 fn parse_date(text: &str) -> Option<i64> {
     if let Ok(timestamp) = text.parse::<Timestamp>() {
         return Some(timestamp.as_second());
@@ -47,7 +47,8 @@ fn parse_date(text: &str) -> Option<i64> {
     Some(date.to_zoned(TimeZone::UTC).ok()?.timestamp().as_second())
 }
 
-/// A duration: ISO 8601's (`P1D`, `PT1H`) or a short one (`90m`, `1h 30m`). Months and years count from now.
+/// Parses a duration in ISO 8601 (`P1D`, `PT1H`) or short form (`90m`, `1h 30m`), and adds it to `now`. Months and years follow
+/// the calendar.
 fn parse_duration(text: &str, now: i64) -> Option<i64> {
     if text.starts_with(['-', '+']) {
         return None;

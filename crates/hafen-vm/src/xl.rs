@@ -1,13 +1,13 @@
-//! A guest's configuration in the syntax of xl.cfg(5). Mistakes are left for `xl` to report.
+//! Parses and edits a VM's configuration in the syntax of xl.cfg(5). Syntax errors are left for `xl` to report.
 
 use std::ops::Range;
 
 #[derive(Debug, Default)]
 struct Setting {
     key: String,
-    /// A string or number, or those of a list.
+    /// A single string or number, or the items of a list.
     values: Vec<String>,
-    /// Where they stand in the text.
+    /// The byte range of the values in the text.
     place: Range<usize>,
 }
 
@@ -19,7 +19,7 @@ pub struct XlConfig {
 }
 
 impl XlConfig {
-    /// Reads any text.
+    /// Parses a text. This never fails.
     pub fn parse(text: &str) -> Self {
         let (mut settings, mut open, mut depth) = (Vec::new(), Setting::default(), 0_usize);
         let mut signs = text.char_indices().chain([(text.len(), '\n')]).peekable();
@@ -58,7 +58,6 @@ impl XlConfig {
         Self { text: text.to_owned(), settings }
     }
 
-    /// The configuration as text.
     pub fn into_text(self) -> String {
         self.text
     }
@@ -67,14 +66,14 @@ impl XlConfig {
         self.settings.iter().rfind(|setting| setting.key == key)
     }
 
-    /// The values of a key, with those that `+=` adds.
+    /// Returns the values of a key, including those that `+=` adds.
     pub fn values(&self, key: &str) -> Vec<&str> {
         let first = self.settings.iter().rposition(|setting| setting.key == key).unwrap_or(0);
         let its = self.settings.iter().skip(first).filter(|setting| setting.key.trim_end_matches('+') == key);
         its.flat_map(|setting| &setting.values).map(String::as_str).collect()
     }
 
-    /// A string or number.
+    /// Returns a key's first value, unless it is empty.
     pub fn value(&self, key: &str) -> Option<&str> {
         self.setting(key)?.values.first().map(String::as_str).filter(|value| !value.is_empty())
     }
@@ -84,7 +83,7 @@ impl XlConfig {
         self.value("type").map_or(self.value("builder") != Some("hvm"), |kind| kind == "pv")
     }
 
-    /// Sets a value in its place, or at the end.
+    /// Replaces a key's value in the text, or appends the setting.
     #[must_use]
     pub fn with(self, key: &str, value: &str) -> Self {
         let last = self.settings.iter().rfind(|setting| setting.key.trim_end_matches('+') == key);

@@ -1,4 +1,4 @@
-//! Whether a user may make a change.
+//! Checks a change of the CIB against a user's ACLs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,32 +9,31 @@ use crate::xml::Element;
 
 /// The meta attribute with a VM's definition. It can name any disk or program of a host.
 pub const DEFINITION: &str = "definition";
-/// The same as agents get it. A parameter of this name would take its place.
+/// The name under which agents receive [`DEFINITION`]. A parameter of this name would override it.
 const DEFINITION_FOR_AGENTS: &str = "CRM_meta_definition";
 
-/// What a user may not do.
+/// A change that the ACLs deny.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{user} may not {act} {place}")]
 pub struct Denied {
-    /// Who.
     pub user: String,
     /// Such as `create`, `change`, `delete` or `reorder`.
     pub act: &'static str,
-    /// The element, as a path.
+    /// The path of the element.
     pub place: String,
-    /// The same in the user's terms, such as `change vm1`.
+    /// The change in the user's terms, such as `change vm1`.
     what: String,
 }
 
 impl Denied {
-    /// The refusal without XML's terms.
+    /// Returns the denial as a message without XML terms.
     #[must_use]
     pub fn summary(&self) -> String {
         format!("{} may not {}", self.user, self.what)
     }
 }
 
-/// Describes an act by the object that contains the element.
+/// Describes a change in terms of the object that contains the element.
 fn described(act: &str, element: Element<'_>) -> String {
     let is_object = |one: &Element<'_>| {
         one.name() == "primitive" || one.parent().is_some_and(|above| above.id().is_none())
@@ -54,7 +53,8 @@ fn described(act: &str, element: Element<'_>) -> String {
     }
 }
 
-/// Attributes of `<cib>` that the cluster itself changes, and the number that is compared as such.
+/// Attributes of `<cib>` that the comparison skips: those that the cluster maintains, and `admin_epoch`, which is checked
+/// separately.
 const COUNTED: [&str; 9] = [
     "admin_epoch",
     "epoch",
@@ -67,11 +67,11 @@ const COUNTED: [&str; 9] = [
     "have-quorum",
 ];
 
-/// Whether a user may make one CIB of the other: by the lists of the first, so that nobody permits himself anything.
+/// Checks that a user may change `before` into `after`. The ACLs of `before` apply, so a change cannot authorize itself.
 ///
 /// # Errors
 ///
-/// The first element that stands against it.
+/// Names the first element whose change is denied.
 pub fn allowed(before: &Cib, after: &Cib, user: &User) -> Result<(), Denied> {
     let permissions = Permissions::of(before.document(), user);
     let check = Check {
@@ -81,7 +81,7 @@ pub fn allowed(before: &Cib, after: &Cib, user: &User) -> Result<(), Denied> {
     };
     let changed = check.compare(before.root(), after.root())?;
     let (old, new) = (before.version(), after.version());
-    // Nothing but the count: a bump, which is a change of the CIB as a whole.
+    // A version bump without other changes counts as a change of the whole CIB.
     let bumped = !changed && old != new;
     if (bumped || old.admin_epoch != new.admin_epoch) && !check.before.right(before.root()).write {
         return Err(check.denied("change", before.root()));
@@ -94,7 +94,7 @@ pub fn allowed(before: &Cib, after: &Cib, user: &User) -> Result<(), Denied> {
     }
 }
 
-/// The pairs that give a definition, also by reference, each with its value.
+/// Returns the elements that set a VM definition, directly or by `id-ref`, each with the value.
 fn definitions<'a>(cib: &'a Cib) -> Vec<(Element<'a>, Option<&'a str>)> {
     let referred = |element: Element<'a>| element.attribute("id-ref").and_then(|id| cib.document().by_id(id));
     let mut found = Vec::new();
@@ -113,7 +113,7 @@ fn definitions<'a>(cib: &'a Cib) -> Vec<(Element<'a>, Option<&'a str>)> {
     found
 }
 
-/// An element by which a change gives a definition, or by which a resource inherits another one.
+/// Returns an element that sets a new or changed VM definition, or a resource that inherits a different one.
 fn new_definition<'a>(before: &Cib, after: &'a Cib) -> Option<Element<'a>> {
     let given = definitions(after);
     if given.is_empty() {
@@ -140,7 +140,8 @@ impl Check<'_> {
         Denied { user: self.user.to_owned(), act, place: element.place(), what: described(act, element) }
     }
 
-    /// Compares an element with what became of it: whether anything changed. The parser bounds the depth.
+    /// Checks the changes to an element and its descendants, and returns whether there are any. The parser bounds the recursion
+    /// depth.
     fn compare(&self, old: Element<'_>, new: Element<'_>) -> Result<bool, Denied> {
         let mut changed = !same_content(old, new);
         let parent_writable = self.before.right(old).write && self.after.right(new).write;
@@ -175,7 +176,8 @@ impl Check<'_> {
         Ok(changed)
     }
 
-    /// A new element may be there where it is writable, or where it is the scaffolding of one that is: nothing but an id.
+    /// Checks a new subtree. Each element must be writable, or be scaffolding: an ancestor of a writable element that has only an
+    /// ID.
     fn created(&self, element: Element<'_>) -> Result<(), Denied> {
         let mut scaffolding = BTreeSet::new();
         for new in std::iter::once(element).chain(element.descendants()) {
@@ -197,7 +199,7 @@ impl Check<'_> {
     }
 }
 
-/// What tells a child from its siblings: its name, its id, and which of several like it.
+/// Identifies a child among its siblings: name, ID, and position among the siblings with the same name and ID.
 type Key<'a> = (&'a str, Option<&'a str>, usize);
 
 fn keyed(element: Element<'_>) -> Vec<(Key<'_>, Element<'_>)> {

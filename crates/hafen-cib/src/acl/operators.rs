@@ -1,8 +1,9 @@
-//! What the operators' roles make writable.
+//! The elements that the operator roles make writable.
 //!
-//! An XPath permission covers an element with all its attributes and children. That is too much for an operator: `resource-discovery` in a
-//! move's constraint would switch probes off, and an `id-ref` would read any value. So only the exact forms that the tools write are
-//! writable, and only a bounded number of them. A release without these roles treats an operator as a viewer.
+//! An XPath permission covers an element with all its attributes and children. That is too much for an operator:
+//! `resource-discovery` in a move's constraint would switch probes off, and an `id-ref` would read any value. So only the exact
+//! forms that the tools write are writable, and only a bounded number of them. A release without these roles treats an operator
+//! as a viewer.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::once;
@@ -43,7 +44,8 @@ impl Operator {
         self.has_all
     }
 
-    /// The operated resources with their members, by ID. Nobody operates a fence device: stopping it would remove protection.
+    /// Returns the operated resources and their members, by ID. Fence devices are excluded, because stopping one would remove
+    /// protection.
     pub(super) fn resources<'a>(&self, document: &'a Document) -> BTreeMap<&'a str, Element<'a>> {
         let named: Vec<_> = self.ids.iter().flat_map(|id| document.all_by_id(id)).collect();
         let tagged = named.iter().flat_map(|tag| tag.children_named("obj_ref")).filter_map(Element::id);
@@ -62,7 +64,7 @@ impl Operator {
             .collect()
     }
 
-    /// The elements by which these resources are started, stopped and moved, and hosts are put in standby.
+    /// Returns the elements that start, stop and move these resources, and that put hosts in standby.
     pub(super) fn writable<'a>(
         &self,
         document: &'a Document,
@@ -95,7 +97,7 @@ fn has_only(element: Element<'_>, attributes: &[&str]) -> bool {
         })
 }
 
-/// An owner's pairs with these names, and its sets that hold nothing else.
+/// Returns the owner's nvpairs with these names, and its sets that contain nothing else.
 fn pairs<'a>(owner: Element<'a>, kind: &str, names: &[&str]) -> Vec<Element<'a>> {
     let is_meant = |pair: &Element<'_>| {
         pair.name() == "nvpair"

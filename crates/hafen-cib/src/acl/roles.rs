@@ -1,4 +1,4 @@
-//! Ready roles. Each is an ordinary `acl_role` with a reserved ID, so that the schema and Pacemaker's tools accept it.
+//! Predefined roles. Each is an ordinary `acl_role` with a reserved ID, so that the schema and Pacemaker's tools accept it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -19,11 +19,11 @@ pub enum Role {
     Viewer,
     /// Also starts, stops, moves and cleans up all resources, uses their consoles, and puts hosts in standby.
     Operator,
-    /// Starts, stops and moves a resource or those of a tag, and uses their consoles. It goes with [`Role::Viewer`].
+    /// Starts, stops and moves one resource or the resources of a tag, and uses their consoles. Combined with [`Role::Viewer`].
     OperatorOf(String),
-    /// Does everything.
+    /// Has full access.
     Administrator,
-    /// A role that somebody wrote, by its ID.
+    /// A user-defined role, by ID.
     Custom(String),
 }
 
@@ -40,7 +40,8 @@ impl fmt::Display for Role {
 }
 
 impl Role {
-    /// The role that an `acl_role` stands for. An operator's object is a reference, so it follows a rename and ends with a deletion.
+    /// Returns the role that an `acl_role` defines. The operated object is stored as a reference, so the role follows a rename
+    /// and is removed with the object.
     #[must_use]
     pub fn of(role: Element<'_>) -> Self {
         let reference = role.child("acl_permission").and_then(|one| one.attribute("reference"));
@@ -81,12 +82,10 @@ impl Role {
     }
 }
 
-/// A user or a group of the hosts.
+/// A system user or group on the hosts.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Grantee {
-    /// Whether it is a group.
     pub is_group: bool,
-    /// The name on the hosts.
     pub name: String,
 }
 
@@ -115,7 +114,7 @@ impl Grantee {
     fn append(&self, cib: &mut Cib) -> NodeId {
         let plain =
             self.name.replace(|sign: char| !sign.is_ascii_alphanumeric() && !"-_.".contains(sign), "_");
-        // The bare name would keep a resource from having it as its ID. Schemas before 3.8 leave no choice.
+        // With the bare name as ID, no resource could use that ID. Schemas before 3.8 require the bare name.
         let is_old = matches!(claim(cib), Claim::Schema { major, minor } if (major, minor) < (3, 8));
         let id = free_id(cib.document(), &if is_old { plain } else { format!("account-{plain}") });
         let section = cib.section_or_new("acls");
@@ -128,7 +127,7 @@ fn entries<'a>(cib: &'a Cib, kind: &'static str) -> impl Iterator<Item = Element
     cib.section("acls").into_iter().flat_map(move |all| all.children_named(kind))
 }
 
-/// The users and groups that have roles.
+/// Returns the roles of each user and group that has any.
 #[must_use]
 pub fn granted(cib: &Cib) -> BTreeMap<Grantee, Vec<Role>> {
     let mut all = BTreeMap::<_, Vec<_>>::new();
@@ -141,7 +140,7 @@ pub fn granted(cib: &Cib) -> BTreeMap<Grantee, Vec<Role>> {
     all
 }
 
-/// Replaces the roles of a user or group. Ready roles that nobody has any more are deleted.
+/// Replaces the roles of a user or group, and deletes predefined roles that are then unused.
 pub fn set(cib: &mut Cib, grantee: &Grantee, roles: &[Role]) {
     let old: Vec<_> =
         entries(cib, grantee.kind()).filter(|one| Grantee::of(*one) == *grantee).map(Element::node).collect();

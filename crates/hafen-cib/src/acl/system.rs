@@ -1,9 +1,9 @@
-//! Users as the tables of the system (`/etc/passwd`, `/etc/group`) have them.
+//! Resolves users and their groups from the contents of `/etc/passwd` and `/etc/group`.
 
 use super::User;
 
 impl User {
-    /// A user by name, with its groups; one that no table knows has none.
+    /// Resolves a user by name. A user that neither file lists has no groups.
     #[must_use]
     pub fn named(name: &str, passwd: &str, group: &str) -> User {
         let entry = entries(passwd).find(|fields| fields.first() == Some(&name));
@@ -11,13 +11,13 @@ impl User {
         User { name: name.to_owned(), groups: groups(name, gid, group) }
     }
 
-    /// The user of a process by its numbers. One without an entry is called by its number, as nobody else is.
+    /// Resolves a process's user by UID and GID. A UID without an entry gets the name `#UID`, which no real user has.
     #[must_use]
     pub fn numbered(uid: u32, gid: u32, passwd: &str, group: &str) -> User {
         let number = uid.to_string();
         let entry = entries(passwd).find(|fields| fields.get(2) == Some(&number.as_str()));
         let known = entry.and_then(|fields| fields.first().copied()).filter(|name| !name.is_empty());
-        // The name of another user must not come out of a user's number.
+        // The `#` keeps a UID from matching another user's numeric name.
         let name = known.map_or_else(|| format!("#{number}"), str::to_owned);
         User { groups: groups(&name, Some(gid), group), name }
     }
@@ -27,7 +27,7 @@ fn entries(table: &str) -> impl Iterator<Item = Vec<&str>> {
     table.lines().map(|line| line.split(':').collect())
 }
 
-/// The groups that name a user as a member, and its own one.
+/// Returns the user's primary group and the groups that list the user as a member.
 fn groups(name: &str, gid: Option<u32>, group: &str) -> Vec<String> {
     let own = gid.map(|gid| gid.to_string());
     let is_in = |fields: &Vec<&str>| {

@@ -80,7 +80,7 @@ fn lists_count_where_they_are_enabled_and_not_for_root() {
     assert!(!applies(&Cib::new(), &user("ann")));
 }
 
-/// Whether ann may turn one body into another.
+/// Checks whether the user `ann` may replace `from` with `to` in `BODY`.
 fn change(permissions: &[&str], from: &str, to: &str) -> Result<(), String> {
     assert!(BODY.contains(from), "{from}");
     let body = BODY.replace(from, to);

@@ -1,10 +1,10 @@
-//! What a user sees of a document.
+//! Filters a document down to the parts that a user may read.
 
 use super::{Permissions, Rights, User};
 use crate::xml::{Document, Element, NodeId};
 
-/// The part of a document that a user may read; nothing where that is nothing at all. Elements above what may be read stay,
-/// with their ids alone.
+/// Returns the part of `document` that a user may read under the ACLs in `lists`, or `None` if no element is readable. Unreadable
+/// ancestors of readable elements are kept with only their IDs.
 #[must_use]
 pub fn view(document: &Document, lists: &Document, user: &User) -> Option<Document> {
     let rights = Permissions::of(lists, user).on(document);
@@ -19,8 +19,8 @@ pub fn view(document: &Document, lists: &Document, user: &User) -> Option<Docume
     Some(view)
 }
 
-/// The same as tools can work with, of a CIB by its own lists: the version and the schema are told, for a change names the
-/// version that it was made from; and sections that exist are there, if only empty.
+/// Returns a [`view`] of a CIB under its own ACLs that tools can work with. It includes the version and the schema, because a
+/// change names its base version. It also includes all existing sections, even if they are empty.
 #[must_use]
 pub fn workable_view(document: &Document, user: &User) -> Option<Document> {
     let mut view = view(document, document, user)?;
@@ -39,7 +39,7 @@ pub fn workable_view(document: &Document, user: &User) -> Option<Document> {
     Some(view)
 }
 
-/// The child of a name, which is made if it is missing.
+/// Returns the child with this name, and creates it if it is missing.
 fn ensure(view: &mut Document, parent: NodeId, name: &str) -> NodeId {
     match view.element(parent).child(name) {
         Some(child) => child.node(),
@@ -47,7 +47,7 @@ fn ensure(view: &mut Document, parent: NodeId, name: &str) -> NodeId {
     }
 }
 
-/// Which elements are there for the user: the readable ones, and all above them.
+/// Returns, for each slot, whether the view includes the element: it is readable or has a readable descendant.
 fn shown(document: &Document, rights: &Rights) -> Vec<bool> {
     let mut shown = vec![false; document.slots()];
     let root = document.root();
@@ -70,7 +70,7 @@ fn is_shown(shown: &[bool], element: Element<'_>) -> bool {
     shown.get(element.node().0 as usize).copied().unwrap_or(false)
 }
 
-/// Copies what is shown of an element into a new one. The parser bounds how deep elements lie in each other.
+/// Copies the visible parts of an element into the view. The parser bounds the recursion depth.
 fn fill(view: &mut Document, into: NodeId, from: Element<'_>, rights: &Rights, shown: &[bool]) {
     let readable = rights.right(from).read;
     for (name, value) in from.attributes().filter(|(name, _)| readable || *name == "id") {

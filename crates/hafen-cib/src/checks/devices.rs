@@ -1,4 +1,4 @@
-//! Fence devices: their `pcmk_*` parameters, where they may be used from, and the levels that they stand in.
+//! Checks of fence devices: their `pcmk_*` parameters, their placement, and their fencing levels.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ pub(super) fn check(checker: &mut Checker<'_>) {
     }
 }
 
-/// The pair that sets a parameter of a device, or the device.
+/// Returns the nvpair that sets a device's parameter, or the device's element if there is none.
 fn pair<'a>(device: FencingDevice<'a>, name: &str) -> Element<'a> {
     let owners = [Some(device.resource().element()), device.resource().template()];
     let pairs = owners.into_iter().flatten().flat_map(|owner| owner.descendants());
@@ -70,7 +70,7 @@ fn parameters<'a>(checker: &mut Checker<'a>, device: FencingDevice<'a>, nodes: &
 }
 
 fn known_parameters() -> Vec<&'static str> {
-    // The composed names are too many to name all: the nearest is looked for among the plain ones and the usual ones.
+    // There are too many per-action names to list, so suggestions come from the plain names and the common per-action ones.
     let mut known: Vec<&str> = FENCING_PARAMETERS.iter().map(|option| option.name).collect();
     known.extend(["pcmk_reboot_action", "pcmk_reboot_timeout", "pcmk_reboot_retries"]);
     known.extend(["pcmk_off_action", "pcmk_off_timeout", "pcmk_off_retries", "pcmk_on_timeout"]);
@@ -134,7 +134,8 @@ fn delays<'a>(checker: &mut Checker<'a>, device: FencingDevice<'a>) {
     }
 }
 
-/// A device that shoots one host has to be usable, and to be kept off that host: a host that hangs cannot shoot itself.
+/// Checks a device with a single target. Another host must be allowed to run it, and the target must not, because a hung host
+/// cannot fence itself.
 fn placement<'a>(checker: &mut Checker<'a>, device: FencingDevice<'a>, nodes: &[Node<'a>]) {
     let id = device.id();
     let Some(listed) = device.listed_targets() else { return };

@@ -10,7 +10,7 @@ use crate::options::{
 use crate::values::{Score, has_fraction, parse_duration_ms, parse_timeout_ms};
 use crate::xml::Element;
 
-/// What happens to a value, and what to write instead.
+/// The effect of a value, and a hint on what to write instead.
 type Fallback = (String, String);
 
 pub(super) fn check(checker: &mut Checker<'_>) {
@@ -77,7 +77,7 @@ fn unchecked(kind: OptionType, value: &str) -> Option<Fallback> {
     kind.fault(value).map(|expected| unreadable(&expected)).or_else(|| inexact(kind, value))
 }
 
-/// Checks a value whose reader takes neither an ISO 8601 timeout nor a score as an integer.
+/// Checks a value whose parser accepts neither ISO 8601 for a timeout nor a score for an integer.
 fn strict(kind: OptionType, value: &str) -> Option<Fallback> {
     match kind {
         OptionType::Timeout if parse_timeout_ms(value).is_none() => {

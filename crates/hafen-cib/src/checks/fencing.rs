@@ -1,12 +1,13 @@
-//! What fencing as a whole needs: devices, a watchdog that fits, and no shared storage without it.
+//! Checks of fencing as a whole: every host has a device, the watchdog timeouts are consistent, and shared storage is not used
+//! without fencing.
 
 use super::{Checker, several};
 use crate::cib::Cib;
 use crate::values::parse_duration_ms;
 use crate::views::{FencingDevice, Resource};
 
-/// Agents whose resources write to storage that several hosts reach: two of them at a time destroy it. By provider and
-/// type; a type that ends in `*` stands for all that begin so.
+/// Agents that write to shared storage, which two concurrent instances would corrupt. Each entry is a provider and a type. A
+/// trailing `*` makes the type a prefix.
 const SHARED_STORAGE_AGENTS: &[(&str, &str)] = &[
     ("hafen", "libvirt"),
     ("hafen", "qemu"),
@@ -30,7 +31,7 @@ const SHARED_STORAGE_AGENTS: &[(&str, &str)] = &[
     ("linbit", "drbd*"),
 ];
 
-/// File systems that look after themselves, or are no shared device.
+/// File system types that coordinate access themselves, or are not on a shared device.
 const HARMLESS_FILE_SYSTEMS: &[&str] =
     &["nfs", "nfs4", "cifs", "smb3", "glusterfs", "ceph", "tmpfs", "none", "bind", "overlay", "fuse.sshfs"];
 
@@ -61,7 +62,7 @@ fn uses_shared_storage(resource: Resource<'_>) -> bool {
     known && !harmless
 }
 
-/// Resources that use shared storage, in a cluster of several hosts that cannot shoot each other.
+/// Reports resources that use shared storage in a cluster that cannot fence. A single host is exempt.
 fn shared_storage(checker: &mut Checker<'_>) {
     if checker.cib.can_fence() || checker.cib.configured_nodes().count() == 1 {
         return;
@@ -92,7 +93,7 @@ fn shared_storage(checker: &mut Checker<'_>) {
     );
 }
 
-/// Whether every host can be shot.
+/// Checks that every host can be fenced.
 fn devices(checker: &mut Checker<'_>) {
     let cib = checker.cib;
     let nodes: Vec<&str> = cib.configured_nodes().map(|node| node.uname()).collect();
@@ -125,7 +126,7 @@ fn devices(checker: &mut Checker<'_>) {
             "add a device for it, or its name to a device's `pcmk_host_list`".to_owned(),
         );
     }
-    // What is wrong with a device for one host alone is told of the device.
+    // Problems of a device with a single target are reported by the device checks.
     let is_shared = |device: &FencingDevice<'_>| device.listed_targets().is_none_or(|names| names.len() > 1);
     let shared: Vec<_> = devices.into_iter().filter(is_shared).collect();
     let is_told = |uname: &str| !shared.iter().any(|device| device.may_target(uname));
@@ -140,9 +141,10 @@ fn devices(checker: &mut Checker<'_>) {
     }
 }
 
-/// After this long the watchdog of a lost host has reset it, in milliseconds since the others lost it. The host hears that its
-/// quorum is lost `quorum_known_ms` later than they do; a daemon that ends then has its watchdog fed until it is back; then
-/// the device counts down.
+/// Returns the time until the watchdog has reset a lost host, in milliseconds from when the other hosts lost it.
+///
+/// The host notices its loss of quorum `quorum_known_ms` later than they do. If its daemon exits at that point, the watchdog is
+/// still fed for `daemon-restart-timeout`. Then the device counts down `watchdog-timeout`.
 #[must_use]
 pub fn watchdog_resets_after_ms(cib: &Cib, quorum_known_ms: u64) -> u64 {
     [RESTART, DEVICE]
@@ -150,16 +152,17 @@ pub fn watchdog_resets_after_ms(cib: &Cib, quorum_known_ms: u64) -> u64 {
         .fold(quorum_known_ms, |sum, name| sum.saturating_add(cib.property_duration_ms(name)))
 }
 
-/// How long a host without its daemon may go on.
+/// The option that limits how long a host may run without its daemon.
 const RESTART: &str = "daemon-restart-timeout";
-/// How long the device waits after it was last fed.
+/// The option for how long the watchdog device waits after it was last fed.
 const DEVICE: &str = "watchdog-timeout";
 
 pub(super) fn watchdog(checker: &mut Checker<'_>) {
     watchdog_in(checker, 0);
 }
 
-/// A lost host is taken for dead after `stonith-watchdog-timeout`: by then its watchdog must have reset it.
+/// Checks that the watchdog resets a lost host before `stonith-watchdog-timeout` expires, because the cluster then assumes that
+/// the host is down.
 pub(super) fn watchdog_in(checker: &mut Checker<'_>, quorum_known_ms: u64) {
     let Some(text) = checker.cib.configured_property("stonith-watchdog-timeout") else { return };
     let Some(assumed_ms) = crate::values::parse_timeout_ms(text)
@@ -171,7 +174,7 @@ pub(super) fn watchdog_in(checker: &mut Checker<'_>, quorum_known_ms: u64) {
     let duration_ms = |name| checker.cib.property_duration_ms(name);
     let (restart_ms, device_ms) = (duration_ms(RESTART), duration_ms(DEVICE));
     let needed_ms = watchdog_resets_after_ms(checker.cib, quorum_known_ms);
-    // Negative: twice the device's own time.
+    // A negative value means twice the device's timeout.
     let assumed_ms = if assumed_ms < 0 { device_ms.saturating_mul(2) } else { assumed_ms.unsigned_abs() };
     let Some(element) = checker.property_element("stonith-watchdog-timeout") else { return };
     if assumed_ms <= needed_ms {
@@ -221,7 +224,7 @@ fn unfencing(checker: &mut Checker<'_>) {
     }
 }
 
-/// Agents that prove nothing, where proof is asked for.
+/// Reports fence agents that cannot prove that a host is off, or whose proof is below `fencing-proof-minimum`.
 fn proof(checker: &mut Checker<'_>) {
     let minimum = checker.cib.property("fencing-proof-minimum").unwrap_or("none");
     for device in checker.cib.fencing_devices() {
@@ -255,7 +258,7 @@ fn proof(checker: &mut Checker<'_>) {
     }
 }
 
-/// A failure that shall fence its host, where hosts are not fenced.
+/// Reports `on-fail=fence` while fencing is disabled.
 fn on_fail(checker: &mut Checker<'_>) {
     if checker.cib.property_boolean("stonith-enabled") {
         return;

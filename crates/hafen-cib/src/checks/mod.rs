@@ -1,6 +1,6 @@
-//! Checks of a configuration before it is used: references, ids, values, structure.
+//! Checks of a configuration before it is used: references, IDs, values and structure.
 //!
-//! A finding says what is wrong, on which line, and what to do about it.
+//! Each finding has a problem, a line number and a hint.
 
 mod devices;
 mod fallbacks;
@@ -20,30 +20,27 @@ use crate::cib::Cib;
 use crate::options::canonical_property;
 use crate::xml::Element;
 
-/// How bad a finding is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Severity {
-    /// The configuration works, but hardly as it was meant.
+    /// The configuration works, but probably not as intended.
     Warning,
-    /// It works as it is written, but a failure could cost data, or all service. Verification fails, while a change that
-    /// leads there is not refused: the next one may mend it, and an operator may mean it.
+    /// The configuration works as written, but a failure could cause data loss or a full outage. Verification fails, but the
+    /// change is accepted: the next change may fix it, or the administrator may intend it.
     Unsafe,
     /// Part of the configuration would be ignored, or is ambiguous.
     Error,
 }
 
-/// Something wrong in a configuration.
+/// A problem in a configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// How bad it is.
     pub severity: Severity,
-    /// The id of the element, or of the nearest one around it that has one; empty if none has.
+    /// The ID of the element or of its nearest ancestor with an ID. Empty if there is none.
     pub id: String,
-    /// The line of the source; 0 for elements that were never in one.
+    /// The source line, or 0 for an element that was not parsed from text.
     pub line: u32,
-    /// What is wrong.
     pub problem: String,
-    /// What to do.
+    /// A hint on how to fix the problem.
     pub mend: String,
 }
 
@@ -60,7 +57,7 @@ impl fmt::Display for Finding {
     }
 }
 
-/// Check a configuration. The findings are in the order of the source.
+/// Checks a configuration, and returns the findings in source order.
 pub fn check(cib: &Cib) -> Vec<Finding> {
     let mut checker = Checker { cib, findings: Vec::new() };
     structure::check(&mut checker);
@@ -74,7 +71,7 @@ pub fn check(cib: &Cib) -> Vec<Finding> {
     checker.in_order()
 }
 
-/// The errors that [`check`] finds. What leads to lesser findings alone is not looked at.
+/// Returns only the errors of [`check`]. Skips the checks that cannot produce an error.
 pub fn errors(cib: &Cib) -> Vec<Finding> {
     let mut checker = Checker { cib, findings: Vec::new() };
     structure::check(&mut checker);
@@ -86,7 +83,7 @@ pub fn errors(cib: &Cib) -> Vec<Finding> {
     checker.in_order()
 }
 
-/// Check only what is written: names, values and references. What a cluster as a whole lacks is not told.
+/// Checks only names, values and references. Skips the cluster-wide checks of fencing and quorum.
 #[must_use]
 pub fn check_writing(cib: &Cib) -> Vec<Finding> {
     let mut checker = Checker { cib, findings: Vec::new() };
@@ -98,7 +95,7 @@ pub fn check_writing(cib: &Cib) -> Vec<Finding> {
     checker.findings
 }
 
-/// Check only for values that are cut off or replaced by a default.
+/// Checks only for values that are truncated or replaced by a default.
 #[must_use]
 pub fn check_fallbacks(cib: &Cib) -> Vec<Finding> {
     let mut checker = Checker { cib, findings: Vec::new() };
@@ -106,8 +103,8 @@ pub fn check_fallbacks(cib: &Cib) -> Vec<Finding> {
     checker.findings
 }
 
-/// Check `stonith-watchdog-timeout` alone, for hosts that hear of the loss of their quorum later than others lose them: by
-/// `quorum_known_ms`. [`check`] knows of no quorum device, and takes 0.
+/// Checks only `stonith-watchdog-timeout`, for hosts that notice their loss of quorum `quorum_known_ms` after the others have
+/// lost them. [`check`] assumes no quorum device, and uses 0.
 #[must_use]
 pub fn check_watchdog(cib: &Cib, quorum_known_ms: u64) -> Option<Finding> {
     let mut checker = Checker { cib, findings: Vec::new() };
@@ -129,7 +126,7 @@ struct Checker<'a> {
 }
 
 impl<'a> Checker<'a> {
-    /// The findings in the order of the source.
+    /// Returns the findings in source order.
     fn in_order(mut self) -> Vec<Finding> {
         self.findings.sort_by(|a, b| (a.line, &a.id, &a.problem).cmp(&(b.line, &b.id, &b.problem)));
         self.findings
@@ -147,7 +144,7 @@ impl<'a> Checker<'a> {
         self.add(Severity::Unsafe, element, problem, mend);
     }
 
-    /// Where a property is set; the section if it is not.
+    /// Returns the nvpair that sets a property, or the enclosing section if it is not set.
     fn property_element(&self, name: &str) -> Option<Element<'a>> {
         let section = self.cib.crm_config().or_else(|| self.cib.configuration())?;
         let set = section.descendants().find(|element| {
@@ -177,7 +174,7 @@ fn named(element: Element<'_>) -> String {
     }
 }
 
-/// Names in one line: the first few, and how many more.
+/// Formats the first few names and the number of remaining ones.
 fn several(names: &[&str]) -> String {
     const SHOWN_MAXIMUM: usize = 3;
     let shown: Vec<String> = names.iter().take(SHOWN_MAXIMUM).map(|name| format!("`{name}`")).collect();
@@ -187,7 +184,7 @@ fn several(names: &[&str]) -> String {
     }
 }
 
-/// Advice that names the known word nearest to a mistaken one, or else all of a few known words.
+/// Returns a hint that suggests the known name closest to `word`, or `otherwise` if none is close.
 fn nearest(word: &str, known: &[&str], otherwise: &str) -> String {
     const DISTANCE_MAXIMUM: usize = 3;
     let best = known.iter().map(|candidate| (distance(word, candidate), candidate)).min();
@@ -199,7 +196,7 @@ fn nearest(word: &str, known: &[&str], otherwise: &str) -> String {
     }
 }
 
-/// How many letters have to be changed, put in or taken out (of words up to 64 letters).
+/// Returns the Levenshtein distance, or `usize::MAX` if a string has more than 64 characters.
 fn distance(a: &str, b: &str) -> usize {
     const LETTERS_MAXIMUM: usize = 64;
     let (a, b): (Vec<char>, Vec<char>) = (a.chars().collect(), b.chars().collect());

@@ -1,4 +1,4 @@
-//! Names of the years of OpenAIS and Heartbeat: what they are today, and what translates them.
+//! Warns about deprecated names from OpenAIS and Heartbeat, with the current name and how to translate each.
 
 use super::{Checker, Finding, Severity};
 use crate::old_names::translate;

@@ -1,4 +1,4 @@
-//! Quorum, as far as the configuration alone tells, and who shoots whom when two halves lose sight of each other.
+//! Checks of the quorum policy, and of fence races after a network split. They use only the configuration.
 
 use super::Checker;
 use crate::views::FencingDevice;
@@ -9,7 +9,7 @@ pub(super) fn check(checker: &mut Checker<'_>) {
     priority_delay(checker);
 }
 
-/// What a part without quorum does.
+/// Checks `no-quorum-policy`.
 fn policy(checker: &mut Checker<'_>) {
     let cib = checker.cib;
     let hosts = cib.configured_nodes().filter(|node| node.node_type() == "member").count();
@@ -44,7 +44,7 @@ fn policy(checker: &mut Checker<'_>) {
     }
 }
 
-/// Two hosts that shoot each other at once both die, unless one of them waits.
+/// Checks for a fence race: two hosts that fence each other at once both go down, unless one has a delay.
 pub(super) fn double_shoot(checker: &mut Checker<'_>) {
     let cib = checker.cib;
     let hosts: Vec<&str> =
@@ -55,7 +55,7 @@ pub(super) fn double_shoot(checker: &mut Checker<'_>) {
     }
     let devices: Vec<FencingDevice<'_>> =
         cib.fencing_devices().filter(|device| device.is_enabled() && !device.is_watchdog()).collect();
-    // The shortest wait of any device before it shoots a host, and whether chance adds to it.
+    // The shortest delay of any device that can fence the host, as minimum and maximum. They differ if the delay is random.
     let delay = |uname: &str| {
         let delays =
             devices.iter().filter(|device| device.may_target(uname)).map(|device| device.delay_ms(uname));

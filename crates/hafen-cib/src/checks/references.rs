@@ -1,4 +1,4 @@
-//! References: what an element names must exist.
+//! Checks that every reference names an existing object.
 
 use super::{Checker, named, nearest};
 use crate::xml::Element;
@@ -70,7 +70,7 @@ fn is_resource(checker: &Checker<'_>, id: &str) -> bool {
         })
 }
 
-/// A pattern must be readable, and one without special characters must be part of a resource's id to match anything.
+/// Checks that `rsc-pattern` parses, and that a literal pattern is a substring of some resource ID.
 fn pattern(checker: &mut Checker<'_>, element: Element<'_>, known: &[&str]) {
     let Some(pattern) = element.attribute("rsc-pattern") else { return };
     if let Err(why) = crate::pattern::Pattern::parse(pattern) {
@@ -99,7 +99,7 @@ fn node(checker: &mut Checker<'_>, element: Element<'_>, attribute: &str, known:
     }
 }
 
-/// Names of nodes that are resources: remote nodes and guests.
+/// Returns the names of the remote nodes and guest nodes.
 fn remote_nodes<'a>(checker: &Checker<'a>) -> Vec<&'a str> {
     let guests = checker
         .elements()
@@ -121,7 +121,7 @@ fn reference(checker: &mut Checker<'_>, element: Element<'_>, attribute: &str, i
     checker.error(element, problem, nearest(id, &known, "create it, or remove the reference"));
 }
 
-/// A tag's member may be any element.
+/// Checks that a tag's member exists. It may be any element.
 fn object(checker: &mut Checker<'_>, element: Element<'_>) {
     if let Some(id) = element.id()
         && checker.cib.document().by_id(id).is_none()

@@ -1,4 +1,4 @@
-//! Ids and the shape of resources and constraints.
+//! Checks of IDs, and of the structure of resources and constraints.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -58,7 +58,7 @@ fn ids(checker: &mut Checker<'_>) {
     let shared = checker.cib.document().has_shared_ids();
     let mut seen: BTreeMap<&str, Element<'_>> = BTreeMap::new();
     for element in checker.elements() {
-        // A remote node's id is the id of the resource that connects to it.
+        // A remote node shares its ID with its connection resource.
         if is_id_reference(element.name())
             || element.name() == "node" && element.attribute("type") == Some("remote")
         {
@@ -153,7 +153,7 @@ fn primitive(checker: &mut Checker<'_>, element: Element<'_>) {
     }
 }
 
-/// A bundle makes resources and nodes of its own: `web-0`, `web-podman-0`, `web-ip-192.0.2.1`.
+/// Checks for clashes with a bundle's implicit resources and nodes, such as `web-0`, `web-podman-0` and `web-ip-192.0.2.1`.
 fn names_of_replicas(checker: &mut Checker<'_>, bundle: Element<'_>) {
     let container = bundle.children().find(|child| matches!(child.name(), "docker" | "podman" | "rkt"));
     let (Some(id), Some(container)) = (bundle.id(), container) else { return };

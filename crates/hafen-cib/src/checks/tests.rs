@@ -9,7 +9,7 @@ fn findings(configuration: &str) -> Vec<String> {
     all.iter().map(ToString::to_string).collect()
 }
 
-/// A finding of the given line holds all the parts.
+/// Asserts that a finding on `line` contains all of `parts`.
 fn expect(configuration: &str, line: u32, parts: &[&str]) {
     let all = findings(configuration);
     let found = all.iter().any(|finding| {
@@ -185,7 +185,7 @@ fn a_device_is_kept_off_the_host_that_it_shoots() {
     let bare = for_one("");
     assert_eq!(bare.len(), 1, "{bare:#?}");
     assert!(bare[0].contains("error") && bare[0].contains("`g` shoots `h1`"), "{bare:#?}");
-    // What the finding says is what mends it.
+    // The finding's hint must fix the problem.
     assert!(bare[0].contains("`hafen crm configure location g-not-on-h1 g -inf: h1`"), "{bare:#?}");
     let mend = r#"<rsc_location id="g-not-on-h1" rsc="g" node="h1" score="-INFINITY"/>"#;
     assert_eq!(for_one(mend), Vec::<String>::new());
@@ -299,7 +299,7 @@ fn shared_storage_wants_fencing() {
     expect(&format!("{two}{VM}"), 3, &["error", "`vm1`", "no fence device"]);
     let nfs = r#"<resources><primitive id="d" class="ocf" provider="heartbeat" type="Filesystem"><instance_attributes id="i"><nvpair id="t" name="fstype" value="nfs4"/></instance_attributes></primitive></resources>"#;
     assert_eq!(findings(&with_properties(&off, &format!("{two}{nfs}"))), Vec::<String>::new());
-    // It is the operator's word: a change that leads there is not refused.
+    // The administrator may intend this, so the change is not rejected.
     let source =
         format!("<cib><configuration>{}</configuration></cib>", with_properties(&off, &format!("{two}{VM}")));
     let found = check(&Cib::parse(&source).expect("parses"));
@@ -331,7 +331,7 @@ fn names_of_old_are_told_with_what_translates_them() {
     expect_none(VM, "today");
 }
 
-/// No finding holds the text.
+/// Asserts that no finding contains `text`.
 fn expect_none(configuration: &str, text: &str) {
     let all = findings(configuration);
     assert!(all.iter().all(|finding| !finding.contains(text)), "{all:#?}");

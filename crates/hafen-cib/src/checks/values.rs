@@ -1,4 +1,4 @@
-//! Values: scores, times, booleans and words where the configuration expects them.
+//! Checks that scores, durations, booleans and keywords are valid for their options.
 
 use super::{Checker, named, nearest};
 use crate::cib::Cib;
@@ -8,7 +8,7 @@ use crate::options::{
 };
 use crate::xml::Element;
 
-/// Attributes of elements with a value of some type.
+/// Typed XML attributes, as element name, attribute name and type.
 const TYPED: &[(&str, &str, OptionType)] = &[
     ("rsc_location", "score", OptionType::Score),
     ("rsc_location", "resource-discovery", OptionType::Select(&["always", "never", "exclusive"])),
@@ -29,7 +29,7 @@ const TYPED: &[(&str, &str, OptionType)] = &[
     ("fencing-level", "index", OptionType::Integer),
 ];
 
-/// Names of properties that the documentation of other programs tells people to set there.
+/// Prefixes of cluster properties that other programs' documentation has users set. They cause no warning.
 const FOREIGN_PREFIXES: &[&str] = &["last-lrm-refresh", "hafen-", "maintenance-force"];
 
 pub(super) fn check(checker: &mut Checker<'_>) {
@@ -69,10 +69,10 @@ fn operation(checker: &mut Checker<'_>, element: Element<'_>) {
     }
 }
 
-/// Words that an option still takes, and nobody should write any more.
+/// Deprecated keywords. They are accepted, but not suggested.
 const SUPERSEDED: &[&str] = &["suicide", "Slave", "Master"];
 
-/// The values that their options do not take, each in a sentence with those that they do.
+/// Returns a message for each invalid option value, with the values that the option accepts.
 #[must_use]
 pub fn wrong_values(cib: &Cib) -> Vec<String> {
     let elements = cib.configuration().into_iter().flat_map(|configuration| configuration.descendants());
@@ -94,7 +94,7 @@ fn wrong_value(pair: Element<'_>) -> Option<String> {
     Some(format!("'{value}' is no value of {name}: {expected}"))
 }
 
-/// The options that a set may hold, where they are known.
+/// Returns the known options for this kind of set, or `None` if its names are arbitrary.
 pub(super) fn options_of(set: Element<'_>) -> Option<&'static [OptionInfo]> {
     match (set.name(), set.parent().map_or("", Element::name)) {
         ("cluster_property_set", _) => Some(CLUSTER_OPTIONS),
@@ -104,7 +104,7 @@ pub(super) fn options_of(set: Element<'_>) -> Option<&'static [OptionInfo]> {
     }
 }
 
-/// A pair of a set whose names are known.
+/// Checks that an nvpair has a name, and validates its value if the option is known.
 fn pair(checker: &mut Checker<'_>, element: Element<'_>) {
     let (Some(name), Some(value)) = (element.attribute("name"), element.attribute("value")) else {
         let reference = element.attribute("id-ref").is_some();

@@ -1,5 +1,4 @@
-//! Names of the years of OpenAIS and Heartbeat, which configurations from books and old clusters have: what
-//! they are today, and a configuration with those instead.
+//! Translates deprecated names from OpenAIS and Heartbeat, as found in books and old clusters, to their current equivalents.
 
 mod table;
 mod translator;
@@ -11,20 +10,20 @@ pub use table::Renamed;
 use table::{AGENTS, Change};
 use translator::Translator;
 
-/// What a translation did with an old name, or left to do.
+/// A deprecated name that was translated, or that needs manual work.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Note {
-    /// The line of the source; 0 for elements that were never in one.
+    /// The source line, or 0 for an element that was not parsed from text.
     pub line: u32,
-    /// The id of the element.
+    /// The ID of the element.
     pub id: String,
-    /// What it was, with its kind: "the agent ocf:heartbeat:pingd".
+    /// The deprecated name with its kind, such as "the agent ocf:heartbeat:pingd".
     pub was: String,
-    /// What that is today.
+    /// The current equivalent.
     pub today: String,
-    /// Whether it was translated; else it is as it was.
+    /// Whether the name was translated. Otherwise the element is unchanged.
     pub done: bool,
-    /// Why it behaves as before; or what is to be done by hand.
+    /// If translated, why the behaviour is the same. Otherwise, the manual steps.
     pub why: String,
 }
 
@@ -42,8 +41,8 @@ impl fmt::Display for Note {
     }
 }
 
-/// The CIB with today's names, and a note for each old one in the order of the source. What is not in the
-/// table stays, and so do ids. A second translation changes nothing.
+/// Returns the CIB with current names, and a note for each deprecated name, in source order. IDs, and names that are not in the
+/// table, are kept. Translating again changes nothing.
 pub fn translate(cib: &Cib) -> (Cib, Vec<Note>) {
     let mut translator = Translator { cib: cib.clone(), notes: Vec::new() };
     translator.agents();
@@ -55,12 +54,12 @@ pub fn translate(cib: &Cib) -> (Cib, Vec<Note>) {
     (cib, notes)
 }
 
-/// Whether an agent is one of old, about which [`translate`] has something to say.
+/// Whether an agent is deprecated, so that [`translate`] produces a note for it.
 pub fn is_old(agent: &str) -> bool {
     AGENTS.iter().any(|entry| entry.old == agent)
 }
 
-/// The agent that does what one of old did, and its parameters that have other names.
+/// Returns the automatic replacement of a deprecated agent, with its renamed parameters, or `None` if there is none.
 pub fn exchanged(agent: &str) -> Option<(&'static str, &'static [Renamed])> {
     AGENTS.iter().find(|entry| entry.old == agent).and_then(|entry| match &entry.change {
         Change::Exchange(exchange) => Some((entry.today, exchange.renamed)),

@@ -1,52 +1,52 @@
-//! The table of old names. What is exchanged behaves as before; the rest is left as it is, with what to do.
+//! The table of deprecated names. A name is replaced only if the behaviour stays the same. The other entries have advice for a
+//! manual change.
 
-/// An agent of old.
+/// A deprecated agent.
 pub(super) struct Agent {
     /// `CLASS:PROVIDER:TYPE` or `CLASS:TYPE`.
     pub old: &'static str,
-    /// The same of what it is today.
+    /// The current agent, in the same format.
     pub today: &'static str,
     pub change: Change,
 }
 
 pub(super) enum Change {
     Exchange(Exchange),
-    /// Today's behaves differently; this is to be done.
+    /// The current agent behaves differently. Holds the advice for a manual change.
     ByHand(&'static str),
 }
 
-/// How one agent takes the place of another.
+/// The rules for replacing an agent automatically.
 pub(super) struct Exchange {
     pub why: &'static str,
     pub renamed: &'static [Renamed],
-    /// Parameters that it cannot do without.
+    /// Parameters that must be set.
     pub needed: &'static [&'static str],
-    /// Parameters that mean nothing, or something else, to it.
+    /// Parameters that the current agent lacks or interprets differently.
     pub strange: &'static [&'static str],
     pub condition: Condition,
 }
 
-/// What else must hold of the resource.
+/// A further condition that the resource must meet for a replacement.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Condition {
     None,
     RecurringMonitor,
     NotifiedClone,
-    /// Its volume group is active on one host: it is `exclusive` by a lock, and in no clone.
+    /// The volume group is active on one host only: it is `exclusive` through a lock, and not cloned.
     OnOneHost,
     /// `activate_vgs` is off. It is on by default.
     ActivatesNoGroups,
-    /// The parameter `nic` names no alias (`eth0:1`).
+    /// The parameter `nic` is not an alias such as `eth0:1`.
     NoAliasedInterface,
 }
 
-/// A parameter with another name.
+/// A renamed parameter.
 pub struct Renamed {
-    /// Its name of old.
     pub old: &'static str,
-    /// Its name today.
+    /// The current name.
     pub today: &'static str,
-    /// The value as it is written today; none where it cannot be said.
+    /// Converts the value to the current format, or returns `None` if it has no equivalent.
     pub value: fn(&str) -> Option<String>,
 }
 
@@ -54,7 +54,7 @@ const fn renamed(old: &'static str, today: &'static str) -> Renamed {
     Renamed { old, today, value: |value| Some(value.to_owned()) }
 }
 
-/// 255.255.255.0 is 24.
+/// Converts a netmask to a prefix length: 255.255.255.0 becomes 24.
 fn bits(value: &str) -> Option<String> {
     if value.parse::<u32>().is_ok_and(|bits| bits <= 32) {
         return Some(value.to_owned());
@@ -106,7 +106,7 @@ const LVMLOCKD: Exchange = exchange(
      lvmlockd activates no volume group, so each needs a resource",
 );
 
-/// Where a configuration has the DLM with cLVM or OCFS2, these are exchanged together.
+/// Agents that are replaced together if a configuration uses the DLM with cLVM or OCFS2.
 pub(super) const CLUSTER_VOLUMES: &[Agent] = &[
     Agent {
         old: DLM,
@@ -144,7 +144,7 @@ pub(super) const CLUSTER_VOLUMES: &[Agent] = &[
     },
 ];
 
-/// Whether a parameter that today's agent lacks only asks for what that does anyway.
+/// Whether a parameter that the current agent lacks only requests what that agent does anyway.
 pub(super) fn is_needless(name: &str, value: &str) -> bool {
     match name {
         "activate_vgs" | "with_cmirrord" => crate::values::parse_boolean(value) == Some(false),
@@ -211,7 +211,7 @@ pub(super) const AGENTS: &[Agent] = &[
             condition: Condition::None,
         }),
     },
-    // Its locks are those of lvmlockd, which needs other volume groups; `daemon_timeout` means nothing to it.
+    // The current agent uses lvmlockd's locks, so the volume groups must be converted. It has no `daemon_timeout`.
     by_hand("ocf:lvm2:clvmd", "ocf:heartbeat:lvmlockd", SHARED),
     by_hand("ocf:heartbeat:clvm", "ocf:heartbeat:lvmlockd", SHARED),
     by_hand("lsb:clvmd", "ocf:heartbeat:lvmlockd", SHARED),
@@ -221,7 +221,7 @@ pub(super) const AGENTS: &[Agent] = &[
         "ocf:heartbeat:lvmlockd",
         "mirrors of today (`lvconvert --type raid1`) need no daemon: convert them, then remove this one",
     ),
-    // Another controld beside the one that there is would be a second lock manager.
+    // A second controld resource next to the existing one would be a second lock manager.
     Agent { old: "ocf:ocfs2:o2cb", today: "ocf:pacemaker:controld", change: O2CB },
     Agent { old: "ocf:pacemaker:o2cb", today: "ocf:pacemaker:controld", change: O2CB },
     by_hand(
@@ -230,14 +230,14 @@ pub(super) const AGENTS: &[Agent] = &[
         "the init script starts a cluster of OCFS2's own, with its own fencing: clone ocf:hafen:dlm and ocf:hafen:o2cb \
          instead, then run `tunefs.ocfs2 --update-cluster-stack` on each file system",
     ),
-    // What keeps two hosts from the same volume is the administrator's choice there.
+    // With the current agent, the administrator must choose how two hosts are kept off the same volume.
     by_hand(
         "ocf:heartbeat:LVM",
         "ocf:heartbeat:LVM-activate",
         "use ocf:heartbeat:LVM-activate with `vgname` for `volgrpname`, and choose its `vg_access_mode` (lvmlockd, \
          system_id or tagging): it says what keeps other hosts away",
     ),
-    // The script makes one host primary; DRBD's agent is a promotable clone.
+    // The script makes one host primary, whereas DRBD's agent runs as a promotable clone.
     by_hand(
         "heartbeat:drbddisk",
         "ocf:linbit:drbd",
@@ -254,7 +254,7 @@ pub(super) const AGENTS: &[Agent] = &[
     ),
 ];
 
-/// Options of resources that were parameters, or written with underscores.
+/// Meta attributes that old configurations set as parameters or spell with underscores, as old and current name.
 pub(super) const META: &[(&str, &str)] = &[
     ("allow_migrate", "allow-migrate"),
     ("resource_stickiness", "resource-stickiness"),

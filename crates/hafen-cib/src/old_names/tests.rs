@@ -1,4 +1,4 @@
-//! Each entry of the table, and that nothing else changes.
+//! Tests that each entry of the table is translated, and that nothing else changes.
 
 use super::*;
 use crate::schema::{validate, validate_and_upgrade};
@@ -12,7 +12,7 @@ fn cib(configuration: &str) -> Cib {
     Cib::parse(&source).expect("a CIB")
 }
 
-/// The configuration between nodes and constraints afterwards, and the notes; a second time changes nothing.
+/// Returns the translated configuration after `<nodes/>`, and the notes. Asserts that a second translation changes nothing.
 fn translated(configuration: &str) -> (String, Vec<Note>) {
     let before = cib(configuration);
     assert_eq!(validate(&before), Vec::new());
@@ -26,7 +26,7 @@ fn translated(configuration: &str) -> (String, Vec<Note>) {
     (text[from..].replace("<constraints/>", "").replace("</configuration>", ""), notes)
 }
 
-/// A primitive of an agent with parameters and a recurring monitor.
+/// Builds a primitive with this agent, these parameters and a recurring monitor.
 fn primitive(agent: &str, parameters: &[(&str, &str)]) -> String {
     let parts: Vec<&str> = agent.split(':').collect();
     let names = match parts[..] {
@@ -46,7 +46,7 @@ fn resources(inside: &str) -> String {
     format!("<resources>{inside}</resources>")
 }
 
-/// The one agent is exchanged and its parameters renamed, or nothing changes, by the words of the note.
+/// Asserts that `before` translates to `after`, or is unchanged for `None`, with one note that contains all of `words`.
 fn expect(before: &str, after: Option<&str>, words: &[&str]) {
     let (found, notes) = translated(&resources(before));
     assert_eq!(found, resources(after.unwrap_or(before)));
@@ -262,7 +262,7 @@ fn what_is_set_today_counts() {
     let (found, notes) = translated(&resources(&of(old, today)));
     assert_eq!(found, resources(&of("", today).replace("></instance_attributes>", "/>")));
     assert!(notes[0].done && notes[0].why.contains("counts"), "{notes:?}");
-    // The set that is there takes it, and an old spelling in it is renamed.
+    // The parameter moves into the existing set, and an old spelling in that set is renamed.
     let underscored = r#"<nvpair id="u" name="resource_stickiness" value="7"/>"#;
     let (found, notes) = translated(&resources(&of(old, underscored)));
     let both = r#"<nvpair id="u" name="resource-stickiness" value="7"/><nvpair id="o" name="allow-migrate" value="true"/>"#;

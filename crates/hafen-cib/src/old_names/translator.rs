@@ -1,4 +1,4 @@
-//! The translation itself.
+//! Applies the table of deprecated names to a CIB, and records a note for each name found.
 
 use super::Note;
 use super::table::{
@@ -15,7 +15,7 @@ pub(super) struct Translator {
     pub notes: Vec<Note>,
 }
 
-/// `CLASS:PROVIDER:TYPE` of a primitive or template that names its agent itself.
+/// Returns `CLASS:PROVIDER:TYPE` or `CLASS:TYPE` of a primitive or template that names its own agent.
 fn agent_of(element: Element<'_>) -> Option<String> {
     if !matches!(element.name(), "primitive" | "template") {
         return None;
@@ -32,7 +32,7 @@ fn entry(table: &'static [Agent], element: Element<'_>) -> Option<&'static Agent
     table.iter().find(|entry| entry.old == agent)
 }
 
-/// The pairs in the sets of one kind right below an element, referred ones as well.
+/// Returns the nvpairs in an element's sets of one kind, following a set's `id-ref`.
 fn pairs<'a>(owner: Element<'a>, sets: &'static str) -> impl Iterator<Item = Element<'a>> {
     owner.children_named(sets).filter_map(follow).flat_map(|set| set.children_named("nvpair"))
 }
@@ -43,12 +43,12 @@ fn asks_for_iet(pair: Element<'_>) -> bool {
         && agent().is_some_and(|agent| agent.starts_with("ocf:heartbeat:iSCSI"))
 }
 
-/// Whether a set is for all times and nodes.
+/// Whether a set has no rule, and so always applies.
 fn is_plain(set: Element<'_>) -> bool {
     set.child("rule").is_none()
 }
 
-/// Whether an element is, or a set around it is, one that others refer to; or refers itself.
+/// Whether an element or its parent set has an `id-ref`, or is the target of one.
 fn is_shared(element: Element<'_>) -> bool {
     let refers = |id: &str| {
         let mut all = element.document().root().descendants();
@@ -58,7 +58,7 @@ fn is_shared(element: Element<'_>) -> bool {
     set.chain([element]).any(|part| part.attribute("id-ref").is_some() || part.id().is_some_and(refers))
 }
 
-/// Whether an exchange removes a parameter, because that changes nothing.
+/// Whether replacing the agent may drop this parameter without changing the behaviour.
 fn can_go(pair: Element<'_>, exchange: &Exchange) -> bool {
     let (name, value) = (name_of(pair).unwrap_or_default(), pair.attribute("value").unwrap_or_default());
     exchange.strange.contains(&name) && is_needless(name, value) && !is_shared(pair)
@@ -74,7 +74,7 @@ impl Translator {
         elements.filter(|element| wanted(*element)).map(Element::node).collect()
     }
 
-    /// `why` is why it is done; or, in `Err`, what is to be done.
+    /// Records a note. `why` is `Ok` with the reason for a translation, or `Err` with the manual steps.
     fn note(&mut self, node: NodeId, was: String, today: &str, why: Result<&str, &str>) {
         let element = self.element(node);
         let (line, id) = (element.line(), element.id().unwrap_or_default().to_owned());
@@ -113,7 +113,7 @@ impl Translator {
         }
     }
 
-    /// The resources that are made from a template; of a primitive, itself.
+    /// Returns the primitives that use a template. For a primitive or an unused template, returns `owner` itself.
     fn users(&self, owner: NodeId) -> Vec<NodeId> {
         let element = self.element(owner);
         let users = match element.name() {
@@ -221,7 +221,7 @@ impl Translator {
         }
     }
 
-    /// Parameters that are meta attributes today.
+    /// Moves old parameters to the meta attributes that replaced them.
     pub(super) fn parameters(&mut self) {
         for pair in self.find("resources", |pair| is_old_option(pair, "instance_attributes")) {
             let element = self.element(pair);
@@ -237,7 +237,8 @@ impl Translator {
         self.element(node).id().unwrap_or_default().to_owned()
     }
 
-    /// Makes of a pair the meta attribute `today` of another element, where that is not set yet.
+    /// Moves an nvpair to the meta attribute `today` of `owner`, or removes it if that is already set. If a rule or an `id-ref`
+    /// is involved, only records advice.
     fn relocate(&mut self, pair: NodeId, was: String, owner: NodeId, today: &str, set_id: &str) {
         let element = self.element(pair);
         let holder = self.element(owner);
@@ -270,7 +271,7 @@ impl Translator {
         self.cib.document_mut().move_to(pair, set, usize::MAX);
     }
 
-    /// A new set of meta attributes in front of all else.
+    /// Inserts an empty `meta_attributes` set as the first child of `owner`.
     fn new_set(&mut self, owner: NodeId, id: &str) -> NodeId {
         let document = self.cib.document_mut();
         let mut free = id.to_owned();
@@ -284,7 +285,7 @@ impl Translator {
         set
     }
 
-    /// Meta attributes with an underscore.
+    /// Renames meta attributes that are spelled with underscores.
     pub(super) fn meta(&mut self) {
         for section in ["resources", "rsc_defaults"] {
             for pair in self.find(section, |pair| is_old_option(pair, "meta_attributes")) {
@@ -304,7 +305,7 @@ impl Translator {
         }
     }
 
-    /// Gives a pair another name; where that is taken, the pair goes.
+    /// Renames an nvpair. If the new name is already set, removes the nvpair instead, unless it is shared by `id-ref`.
     fn rename(&mut self, pair: NodeId, was: String, today: &str, is_taken: bool) {
         let place = format!("`{today}`");
         if !is_taken {
@@ -342,7 +343,8 @@ impl Translator {
     }
 }
 
-/// A pair in a set of one kind right below a resource or a section, by a name of the table.
+/// Whether this is an nvpair with an old name from `META`, in a set of the kind `sets` directly below a resource or
+/// `rsc_defaults`.
 fn is_old_option(pair: Element<'_>, sets: &str) -> bool {
     let Some(set) = pair.parent().filter(|set| pair.name() == "nvpair" && set.name() == sets) else {
         return false;
@@ -352,7 +354,7 @@ fn is_old_option(pair: Element<'_>, sets: &str) -> bool {
     is_one && name_of(pair).is_some_and(|name| META.iter().any(|(old, _)| *old == name))
 }
 
-/// Whether an order or a colocation names a resource, or its group, together with the lock manager of LVM.
+/// Whether an order or colocation constraint links a resource, or its parent, to LVM's lock manager.
 fn follows_locks(resource: Element<'_>) -> bool {
     let names = |constraint: Element<'_>, resource: Element<'_>| {
         std::iter::successors(Some(resource), |one| one.parent()).filter_map(Element::id).any(|id| {
@@ -368,7 +370,7 @@ fn follows_locks(resource: Element<'_>) -> bool {
     constraints.any(|one| names(one, resource) && all().filter(is_locks).any(|locks| names(one, locks)))
 }
 
-/// What must be done before a condition holds.
+/// Returns advice on how to meet a condition, or `None` if it is met.
 fn unmet(resource: Resource<'_>, condition: Condition) -> Option<String> {
     let id = resource.id();
     match condition {

@@ -1,4 +1,4 @@
-//! Applying a patchset, with a way back.
+//! Applies a patchset, and rolls it back on an error.
 
 use super::path::Path;
 use super::{Change, PatchError, Patchset};
@@ -6,7 +6,7 @@ use crate::cib::Cib;
 use crate::xml::arena::{Kind, NONE};
 use crate::xml::{Document, Element, NodeId};
 
-/// What takes one step back.
+/// An entry of the undo log.
 enum Undo {
     Attributes { node: NodeId, before: Vec<(String, String)> },
     Created { node: u32 },
@@ -15,7 +15,7 @@ enum Undo {
     Attached { node: u32 },
 }
 
-/// A creation or a move, its place found.
+/// A creation or a move whose path has been resolved.
 struct Placement<'a> {
     position: usize,
     parent: u32,
@@ -53,7 +53,7 @@ pub(super) fn apply(patchset: &Patchset, cib: &mut Cib) -> Result<(), PatchError
     }
 }
 
-/// Whether the result is what the patchset says.
+/// Checks the result against the patchset's target version and digests.
 fn check(patchset: &Patchset, cib: &mut Cib) -> Result<(), PatchError> {
     let (expected, found) = (patchset.target(), cib.version());
     if expected != found {
@@ -159,7 +159,7 @@ impl Work<'_> {
         }
     }
 
-    /// Take out all that moves, then put everything where it goes, from the first position on.
+    /// Detaches all moved nodes, then inserts the moved and the new nodes in ascending order of position.
     fn place(&mut self, placements: &[Placement<'_>]) -> Result<(), PatchError> {
         for placement in placements {
             let Placed::Moved(node) = placement.what else { continue };
@@ -200,7 +200,7 @@ fn owned_attributes(element: Element<'_>) -> Vec<(String, String)> {
     element.attributes().map(|(name, value)| (name.to_string(), value.to_string())).collect()
 }
 
-/// Let go of what was deleted.
+/// Commits the changes: joins adjacent text nodes, and frees the deleted nodes.
 fn finish(document: &mut Document, done: &[Undo]) {
     for step in done {
         if let Undo::Deleted { parent, .. } = step {
@@ -214,7 +214,7 @@ fn finish(document: &mut Document, done: &[Undo]) {
     }
 }
 
-/// Take all steps back, the last one first.
+/// Rolls back all steps in reverse order.
 fn undo(document: &mut Document, done: Vec<Undo>) {
     for step in done.into_iter().rev() {
         match step {

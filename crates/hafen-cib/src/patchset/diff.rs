@@ -1,4 +1,4 @@
-//! Finding the changes between two trees, level by level, without recursion.
+//! Computes the changes between two trees, level by level and without recursion.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ use crate::digest::hexadecimal;
 use crate::xml::arena::Kind;
 use crate::xml::{Document, Element, NodeId};
 
-/// What was found, in the order in which it is written.
+/// The changes found, grouped in the order in which the patchset lists them.
 #[derive(Default)]
 struct Found {
     deletions: Vec<(String, Option<usize>)>,
@@ -52,7 +52,7 @@ pub(super) fn diff(old: &Cib, new: &Cib) -> Patchset {
     patchset
 }
 
-/// The document with all of its hashes known.
+/// Returns the document with all hashes cached, and copies it if some are missing.
 fn hashed(document: &Document) -> Cow<'_, Document> {
     if document.node(document.root().node().0).hashed {
         return Cow::Borrowed(document);
@@ -66,7 +66,7 @@ fn attributes(document: &Document, node: u32) -> impl Iterator<Item = (&str, &st
     document.element(NodeId(node)).attributes()
 }
 
-/// Whether an element holds what no path can name: text, instructions, ids with both kinds of quotes.
+/// Whether an element has a child that no path can address: text, a processing instruction, or an ID with both kinds of quotes.
 fn is_opaque(document: &Document, node: u32) -> bool {
     document.child_nodes(node).any(|child| match document.node(child).kind {
         Kind::Element => {
@@ -78,14 +78,14 @@ fn is_opaque(document: &Document, node: u32) -> bool {
     })
 }
 
-/// The children of one pair of elements that are the same element.
+/// Compares the children of an element's old and new version.
 struct Level<'a> {
     old: &'a Document,
     new: &'a Document,
     path: &'a str,
 }
 
-/// The places of the children of one name.
+/// The positions of the old and the new children with one name.
 #[derive(Default)]
 struct Namesakes {
     old: Vec<usize>,
@@ -93,7 +93,7 @@ struct Namesakes {
 }
 
 impl<'a> Level<'a> {
-    /// Record what differs among the children, and give the pairs to look into.
+    /// Records the differences among the children, and returns the matched pairs that differ, each with its path.
     fn diff(&self, old_node: u32, new_node: u32, found: &mut Found) -> Vec<(u32, u32, String)> {
         let old: Vec<u32> = self.old.child_nodes(old_node).collect();
         let new: Vec<u32> = self.new.child_nodes(new_node).collect();
@@ -130,7 +130,7 @@ impl<'a> Level<'a> {
         groups
     }
 
-    /// For each new child its place among the old ones, if it was there.
+    /// Returns, for each new child, the position of the matching old child, if any.
     fn pairs(&self, old: &[u32], new: &[u32], groups: &BTreeMap<&str, Namesakes>) -> Vec<Option<usize>> {
         let mut pairs = vec![None; new.len()];
         let equal = |(a, b): (&usize, &usize)| self.old.hash(old[*a]) == self.new.hash(new[*b]);
@@ -176,7 +176,7 @@ impl<'a> Level<'a> {
         pairs
     }
 
-    /// The path of each old child, as long as nothing after it was deleted.
+    /// Returns the path of each old child. A path stays valid when later siblings are deleted.
     fn steps(&self, old: &[u32], groups: &BTreeMap<&str, Namesakes>) -> Vec<String> {
         let mut paths = vec![String::new(); old.len()];
         for group in groups.values() {
@@ -206,7 +206,7 @@ impl<'a> Level<'a> {
         paths
     }
 
-    /// Walk the new order beside the old one: what is not next is created, or moved to its place.
+    /// Walks the new and the old order in parallel. A new child that does not match the next old one is created or moved.
     fn place(
         &self,
         old: &[u32],
@@ -224,7 +224,7 @@ impl<'a> Level<'a> {
             }
             match pairs[position] {
                 Some(place) if place == next => passed[place] = true,
-                // No path names a comment to move.
+                // A move cannot address a comment, so the comment is deleted and created again.
                 Some(place) if self.old.node(old[place]).kind == Kind::Comment => {
                     passed[place] = true;
                     kept[place] = false;
@@ -251,7 +251,7 @@ impl<'a> Level<'a> {
     }
 }
 
-/// What groups the children: an element's name; for a comment a key that no element has.
+/// Returns the key that groups children: an element's name, or the empty string for a comment.
 fn key(document: &Document, node: u32) -> &str {
     match document.node(node).kind {
         Kind::Element => document.element(NodeId(node)).name(),
@@ -262,7 +262,7 @@ fn key(document: &Document, node: u32) -> &str {
 fn id(document: &Document, node: u32) -> Option<&str> {
     match document.node(node).kind {
         Kind::Element => document.element(NodeId(node)).id(),
-        // Comments of the same text are the same.
+        // A comment's text serves as its ID.
         _ => Some(document.span(document.node(node).text)),
     }
 }
@@ -299,7 +299,7 @@ fn write_attributes(document: &mut Document, change: NodeId, old: Element<'_>, n
             document.set_attribute(attribute, "value", value);
         }
     };
-    // What stays must stand in the same order and first; from where it does not, all is set anew.
+    // Preserve the order of attributes: from the first kept attribute that is out of order, all are unset and set again.
     let stays = |name: &str| new.attribute(name).is_some();
     let kept: Vec<&str> = old.attributes().map(|(name, _)| name).filter(|name| stays(name)).collect();
     let in_order = kept.iter().zip(new.attributes()).take_while(|(kept, (name, _))| *kept == name).count();

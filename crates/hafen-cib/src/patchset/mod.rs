@@ -1,8 +1,7 @@
-//! Patchsets: what turns one CIB into another, in Pacemaker's form (`<diff format="2">`).
+//! Patchsets: the changes from one CIB to another, in Pacemaker's format (`<diff format="2">`).
 //!
-//! Changes are applied in Pacemaker's order: deletions and modifications as they stand, then
-//! creations and moves by their final position. A patchset names the version it starts from and
-//! the one it leads to; one of ours also carries the digest of the result.
+//! Changes are applied in Pacemaker's order: deletions and modifications as listed, then creations and moves by their final
+//! position. A patchset has a source and a target version. One that Hafen creates also has the digest of the result.
 
 mod apply;
 mod diff;
@@ -18,48 +17,32 @@ pub struct Patchset {
     document: Document,
 }
 
-/// Why a patchset is malformed or cannot be applied.
+/// An error in parsing or applying a patchset.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum PatchError {
-    /// It is not XML.
+    /// The text is not well-formed XML.
     #[error(transparent)]
     Parse(#[from] ParseError),
-    /// It is XML, but not a patchset of format 2.
+    /// The text is XML, but not a patchset of format 2.
     #[error("line {line}: {what}")]
     Malformed {
-        /// The line of the patchset's source; 0 if it was never written.
+        /// The line in the patchset's source, or 0 if it was not parsed from text.
         line: u32,
-        /// What is wrong.
         what: String,
     },
-    /// The CIB is at another version than the patchset starts from.
+    /// The CIB's version is not the patchset's source version.
     #[error("the patchset starts from version {expected}, the CIB is at {found}")]
-    Base {
-        /// Where the patchset starts.
-        expected: Version,
-        /// Where the CIB is.
-        found: Version,
-    },
-    /// A change names something that is not there.
+    Base { expected: Version, found: Version },
+    /// A change's path matches no node.
     #[error("there is no `{0}` in the CIB")]
     NoSuchPath(String),
-    /// The result is at another version than the patchset says.
+    /// The result's version is not the patchset's target version.
     #[error("the result is at version {found}, the patchset leads to {expected}")]
-    Target {
-        /// Where the patchset leads.
-        expected: Version,
-        /// Where it led.
-        found: Version,
-    },
-    /// The result has another digest than the patchset says: the CIB it started from was another.
+    Target { expected: Version, found: Version },
+    /// The result's digest differs from the patchset's, so the patchset was made from a different CIB.
     #[error("the result has the digest {found}, the patchset says {expected}")]
-    Digest {
-        /// The digest in the patchset.
-        expected: String,
-        /// The digest of the result.
-        found: String,
-    },
+    Digest { expected: String, found: String },
 }
 
 /// One change of a patchset.
@@ -74,14 +57,13 @@ pub enum Change<'a> {
         /// The `<change>` that holds the child.
         holder: Element<'a>,
     },
-    /// Attributes set (`Some`) and removed (`None`), one after the other.
+    /// Attributes to set (`Some`) or remove (`None`), in order.
     Modify {
-        /// The element's path.
         path: &'a str,
         /// Names and new values.
         attributes: Vec<(&'a str, Option<&'a str>)>,
     },
-    /// An element, or the comment at `position`, removed.
+    /// Removes an element, or the comment at `position`.
     Delete {
         /// The node's path; for a comment it ends in `/comment`.
         path: &'a str,
@@ -90,16 +72,12 @@ pub enum Change<'a> {
     },
     /// An element moved among its siblings.
     Move {
-        /// The element's path.
         path: &'a str,
         /// Its final position among all children.
         position: usize,
     },
-    /// The whole tree replaced; only for content that no path can name, such as text in `<cib>`.
-    Replace {
-        /// The new root.
-        root: Element<'a>,
-    },
+    /// Replaces the whole tree. Used only for content that no path can address, such as text in `<cib>`.
+    Replace { root: Element<'a> },
 }
 
 /// The attribute with the digest of the result as Pacemaker computes it.
@@ -116,15 +94,15 @@ pub fn remove_digests(patchset: &mut Document) {
 }
 
 impl Patchset {
-    /// The changes from `old` to `new`, with the digest of `new`.
+    /// Returns the changes from `old` to `new`, with the digest of `new`.
     ///
-    /// Quick if both have their digests ([`Cib::refresh_digest`]); else they are copied and hashed.
+    /// This is fast if both have cached digests ([`Cib::refresh_digest`]). Otherwise they are copied and hashed.
     pub fn diff(old: &Cib, new: &Cib) -> Patchset {
         diff::diff(old, new)
     }
 
-    /// The changes that put another configuration into `old` and leave its status alone: the epoch
-    /// is raised, `num_updates` starts again at 0.
+    /// Returns the changes that replace the configuration of `old` and keep its status. They increment `epoch` and reset
+    /// `num_updates`.
     pub fn diff_configuration(old: &Cib, configuration: Element<'_>) -> Patchset {
         let mut new = old.clone();
         new.replace_configuration(configuration);
@@ -132,7 +110,7 @@ impl Patchset {
         Patchset::diff(old, &new)
     }
 
-    /// The same patchset with Pacemaker's digest of the result, for Pacemaker's own tools.
+    /// Replaces the digest with Pacemaker's digest of the result, for Pacemaker's own tools.
     pub fn with_digest_v3(mut self, new: &Cib) -> Patchset {
         let root = self.document.root().node();
         self.document.remove_attribute(root, DIGEST);
@@ -140,30 +118,29 @@ impl Patchset {
         self
     }
 
-    /// Apply all changes, or, on any error, none.
+    /// Applies all changes, or none on an error.
     ///
-    /// Errors: the CIB is not at [`Patchset::source`]; a path names nothing; the result is not at
-    /// [`Patchset::target`], or has another digest than the patchset says.
+    /// Fails if the CIB is not at [`Patchset::source`], if a path matches no node, or if the result does not have the version
+    /// [`Patchset::target`] or the patchset's digest.
     pub fn apply(&self, cib: &mut Cib) -> Result<(), PatchError> {
         apply::apply(self, cib)
     }
 
-    /// The patchset as XML.
     pub fn to_xml(&self) -> String {
         self.document.to_xml()
     }
 
-    /// The patchset as XML without layout, for messages.
+    /// Returns the patchset as XML without indentation, for messages.
     pub fn to_xml_compact(&self) -> String {
         self.document.root().to_xml_compact()
     }
 
-    /// Read a patchset. Every change is checked for form, none against any CIB.
+    /// Parses a patchset. Checks the form of each change, but not whether it applies to a CIB.
     pub fn from_xml(source: &str) -> Result<Patchset, PatchError> {
         Patchset::from_document(Document::parse(source)?)
     }
 
-    /// Take an element `<diff format="2">` as a patchset.
+    /// Wraps a parsed `<diff format="2">`, with the same checks as [`Patchset::from_xml`].
     pub fn from_document(document: Document) -> Result<Patchset, PatchError> {
         let root = document.root();
         if root.name() != "diff" || root.attribute("format") != Some("2") {
@@ -191,7 +168,7 @@ impl Patchset {
         self.version("source")
     }
 
-    /// The version that it leads to.
+    /// The version of the result.
     pub fn target(&self) -> Version {
         self.version("target")
     }
@@ -215,7 +192,6 @@ impl Patchset {
         self.document.root().children_named("change").filter_map(|change| read_change(change).ok())
     }
 
-    /// Whether there is no change at all.
     pub fn is_empty(&self) -> bool {
         self.changes().next().is_none()
     }
@@ -231,7 +207,7 @@ impl Patchset {
         self.changes().any(|change| change.path().starts_with("/cib/status") || change.holds("status"))
     }
 
-    /// A patchset without changes.
+    /// Creates a patchset without changes.
     fn new(source: Version, target: Version) -> Patchset {
         let mut document = Document::new("diff");
         let root = document.root().node();
@@ -246,7 +222,7 @@ impl Patchset {
         Patchset { document }
     }
 
-    /// Add a change, and give its element.
+    /// Appends a `<change>`, and returns it.
     fn push(&mut self, operation: &str, path: &str, position: Option<usize>) -> NodeId {
         let root = self.document.root().node();
         let change = self.document.append_element(root, "change");
@@ -260,7 +236,7 @@ impl Patchset {
 }
 
 impl<'a> Change<'a> {
-    /// The path of what is changed; of its parent for a creation.
+    /// Returns the path of the changed node, or of its parent for a creation.
     pub fn path(&self) -> &'a str {
         match self {
             Change::Create { parent, .. } => parent,
@@ -269,7 +245,7 @@ impl<'a> Change<'a> {
         }
     }
 
-    /// Whether the change brings a section of that name into `/cib` as a whole.
+    /// Whether the change creates or replaces this whole section of `/cib`.
     fn holds(&self, section: &str) -> bool {
         match self {
             Change::Create { parent: "/cib", holder, .. } => holder.child(section).is_some(),

@@ -1,4 +1,4 @@
-//! The paths of patchsets: the few forms of XPath that they use.
+//! The small subset of XPath that patchsets use for paths.
 
 use crate::xml::{Document, Element, is_name};
 
@@ -7,7 +7,7 @@ use crate::xml::{Document, Element, is_name};
 pub(super) struct Step<'a> {
     pub(super) name: &'a str,
     pub(super) id: Option<&'a str>,
-    /// Which of several that match, from 1.
+    /// The position among the matching siblings, from 1.
     pub(super) nth: usize,
 }
 
@@ -16,7 +16,7 @@ pub(super) struct Step<'a> {
 pub(super) struct Path<'a>(pub(super) Vec<Step<'a>>);
 
 impl<'a> Path<'a> {
-    /// Read a path; `None` for anything but the forms above.
+    /// Parses a path. Returns `None` for any other form of XPath.
     pub(super) fn parse(text: &'a str) -> Option<Path<'a>> {
         let mut steps = Vec::new();
         let mut rest = text;
@@ -64,7 +64,7 @@ fn parse_step(text: &str) -> Option<(Step<'_>, &str)> {
     Some((step, rest))
 }
 
-/// A path with a step added. The id holds at most one kind of quotes.
+/// Appends a step's name and ID to a path. The ID must not contain both kinds of quotes.
 pub(super) fn joined(parent: &str, step: Step<'_>) -> String {
     let mut path = format!("{parent}/{}", step.name);
     if let Some(id) = step.id {

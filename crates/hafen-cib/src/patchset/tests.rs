@@ -72,7 +72,7 @@ fn a_patchset_reads_like_pacemakers() {
     assert!(patchset.changes_configuration() && !patchset.changes_status());
 }
 
-/// What Pacemaker's `crm_diff --cib` makes of a move, a comment and two changed elements.
+/// The patchset is the output of Pacemaker's `crm_diff --cib` for a move, a comment and two changed elements.
 #[test]
 fn pacemakers_own_patchset_applies() {
     let patchset = r#"<diff format="2"><version><source admin_epoch="0" epoch="5" num_updates="3"/>
@@ -180,7 +180,7 @@ fn the_digest_for_tools_is_pacemakers() {
     assert_ne!(more.digest(), plain.digest());
 }
 
-/// Edit steps for a random tree: small numbers that pick a node, an operation and a content.
+/// Generates random edits of a tree. Each triple selects a node, an operation and a content.
 fn steps() -> impl Strategy<Value = Vec<(u8, u8, u8)>> {
     prop::collection::vec((any::<u8>(), 0u8..9, 0u8..6), 0..40)
 }

@@ -1,8 +1,8 @@
 //! The schemas `pacemaker-1.0` to `pacemaker-4.0`: which elements, attributes and values a configuration may have.
 //!
-//! The grammar is one table for all versions ([`grammar`]) with few forms: attributes with types, children with counts, and
-//! for what depends on each other a function. Where versions differ, a row says from which one on it holds, and before which
-//! one. It refuses what Pacemaker refuses, and says which element is meant.
+//! One table ([`grammar`]) covers all versions. It has typed attributes, children with counts, and a function for conditions that
+//! involve several of them. If versions differ, a row has the range of versions in which it applies. Validation rejects what
+//! Pacemaker rejects, and names the offending element.
 
 mod grammar;
 mod types;
@@ -15,25 +15,24 @@ use crate::upgrade::{Claim, claim, upgrade};
 use crate::xml::Element;
 use types::Type;
 
-/// A version of the schema; later ones are greater.
+/// A schema version, encoded so that later versions compare greater.
 type Version = u32;
 
-/// The version `MAJOR.MINOR`.
+/// Encodes the version `MAJOR.MINOR`.
 const fn version(major: u32, minor: u32) -> Version {
     major * 1000 + minor
 }
 
-/// How many faults are told; the rest is seldom more than their consequence.
+/// Limit of the reported faults. Further ones are mostly consequences of the first.
 pub const FAULTS_MAXIMUM: usize = 20;
 
-/// What breaks the schema.
+/// A violation of the schema.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fault {
-    /// The line of the source; 0 for elements that were never in one.
+    /// The source line, or 0 for an element that was not parsed from text.
     pub line: u32,
-    /// The id of the element, or of the nearest one around it that has one; empty if none has.
+    /// The ID of the element or of its nearest ancestor with an ID. Empty if there is none.
     pub id: String,
-    /// What is wrong.
     pub problem: String,
 }
 
@@ -50,11 +49,11 @@ impl fmt::Display for Fault {
 struct Kind {
     attributes: &'static [Attribute],
     children: &'static [Child],
-    /// What else must hold.
+    /// An additional check, which returns the problem if there is one.
     also: fn(Element<'_>, Version) -> Option<String>,
 }
 
-/// The versions in which a row of the table holds: from one on, and before another.
+/// The schema versions in which a row applies: `since` inclusive, `until` exclusive.
 #[derive(Clone, Copy)]
 struct Versions {
     since: Version,
@@ -77,7 +76,7 @@ struct Attribute {
     versions: Versions,
 }
 
-/// A kind of element that may stand inside of another.
+/// A kind of child that an element may have, with its minimum and maximum count.
 struct Child {
     name: &'static str,
     kind: &'static Kind,
@@ -86,8 +85,8 @@ struct Child {
     versions: Versions,
 }
 
-/// What breaks the schema that a CIB claims to follow (the present one if it claims none that there is), in the order of
-/// the source; empty for a valid CIB. The status is not looked at.
+/// Validates a CIB against the schema in `validate-with`, or against the current schema if that names no known one. Returns the
+/// faults in source order. The status section is not checked.
 pub fn validate(cib: &Cib) -> Vec<Fault> {
     let version = match claim(cib) {
         Claim::Schema { major, minor } => version(major, minor),
@@ -101,14 +100,14 @@ pub fn validate(cib: &Cib) -> Vec<Fault> {
     validator.faults
 }
 
-/// What breaks the schema that a CIB claims to follow. Where nothing does, the CIB is brought to the present one,
-/// and what breaks that counts.
+/// Validates a CIB against its declared schema. If it is valid, upgrades it to the current schema and validates it again. Returns
+/// the faults.
 pub fn validate_and_upgrade(cib: &mut Cib) -> Vec<Fault> {
     let faults = validate(cib);
     if faults.is_empty() && upgrade(cib) { validate(cib) } else { faults }
 }
 
-/// An element that is still to be looked at, by the table's row and version.
+/// An element that is yet to be validated, with its kind and schema version.
 type Open<'a> = (Element<'a>, &'static Kind, Version);
 
 struct Validator<'a> {
@@ -146,7 +145,7 @@ impl<'a> Validator<'a> {
             }
             sections.push(section.name());
         }
-        // From the top down, without recursion: the last one is looked at first, so children go in backwards.
+        // Walk the tree top-down without recursion. Children are pushed in reverse, so that they are popped in order.
         while let Some((element, kind, version)) = open.pop() {
             self.attributes(element, kind.attributes, version);
             if let Some(problem) = (kind.also)(element, version) {

@@ -1,11 +1,10 @@
-//! Types of attributes' values.
+//! The types of attribute values in the schemas.
 
-/// What values an attribute may have.
+/// The type of an attribute's value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Type {
-    /// Anything.
     Text,
-    /// A name that no other element of the configuration has.
+    /// An ID that is unique in the configuration.
     Id,
     /// The id of an element of the configuration.
     IdRef,
@@ -17,22 +16,22 @@ pub(super) enum Type {
     Natural,
     /// `true`, `false`, `1` or `0`.
     Boolean,
-    /// One of these words.
+    /// One of the listed keywords.
     Word(&'static [&'static str]),
     /// A whole number from 1 up.
     Positive,
     /// A number from 1 to 9.
     LevelIndex,
-    /// Names with commas between them.
+    /// A comma-separated list of names.
     DeviceNames,
     /// Digits and hyphens.
     Range,
-    /// A property's name, but none of these, which have no meaning any more.
+    /// Any name except the listed obsolete ones.
     NotOneOf(&'static [&'static str]),
 }
 
 impl Type {
-    /// What is expected, where a value is not that.
+    /// Validates a value. Returns a description of the expected values if it is invalid.
     pub(super) fn fault(self, value: &str) -> Option<String> {
         let trimmed = value.trim_matches([' ', '\t', '\n', '\r']);
         let (fits, expected) = match self {
@@ -66,7 +65,7 @@ impl Type {
     }
 }
 
-/// A name without a colon, as XML has it.
+/// Whether a text is an XML name without a colon.
 fn is_name(text: &str) -> bool {
     let mut letters = text.chars();
     letters.next().is_some_and(|first| first.is_alphabetic() || first == '_')

@@ -1,10 +1,10 @@
-//! Location constraints and rules.
+//! Schema upgrade of location constraints and rules.
 
 use super::{PREFIX, Upgrader};
 use crate::xml::{Element, NodeId};
 
 impl Upgrader<'_> {
-    /// A location constraint has one rule: several become as many constraints.
+    /// Splits each location constraint with several rules into one constraint per rule.
     pub(super) fn locations(&mut self) {
         for location in self.find(|element| element.name() == "rsc_location") {
             let rules = self.children(location, &["rule"]);
@@ -26,7 +26,7 @@ impl Upgrader<'_> {
         }
     }
 
-    /// For how long a constraint holds is said by its rule.
+    /// Moves the `<lifetime>` of a location constraint into its rule. Other constraints lose theirs.
     pub(super) fn lifetimes(&mut self) {
         for lifetime in self.find(|element| element.name() == "lifetime") {
             let around = self.element(lifetime).parent();
@@ -62,7 +62,7 @@ impl Upgrader<'_> {
         }
     }
 
-    /// A node and a score as a rule.
+    /// Converts a location constraint's `node` and `score` into a rule below `around`.
     fn on_node(&mut self, location: NodeId, around: NodeId, id: &str, node: &str) {
         let score = self.value(location, "score");
         let (rule_id, expression_id) =
@@ -75,7 +75,7 @@ impl Upgrader<'_> {
         self.unset(location, "score");
     }
 
-    /// No rule asks for the moon any more.
+    /// Drops the obsolete `moon` attribute of `<date_spec>`.
     pub(super) fn rules(&mut self) {
         for specification in self.find(|element| element.name() == "date_spec") {
             if self.element(specification).attribute("moon").is_some() {

@@ -1,4 +1,4 @@
-//! What an upgrade drops although it had an effect, in words.
+//! Messages about effective settings that a schema upgrade drops.
 
 use std::fmt;
 
@@ -6,18 +6,17 @@ use super::Upgrader;
 use crate::cib::SCHEMA;
 use crate::xml::NodeId;
 
-/// Something that had an effect, and that an upgrade drops.
+/// A setting that had an effect, and that an upgrade drops.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Loss {
-    /// The line of the source; 0 for elements that were never in one.
+    /// The source line, or 0 for an element that was not parsed from text.
     pub line: u32,
-    /// The id of the element.
+    /// The ID of the element.
     pub id: String,
-    /// What is dropped.
+    /// A description of the dropped setting.
     pub what: String,
-    /// Why.
     pub why: String,
-    /// What to do about it. Empty for what goes with something else: it stays if that does.
+    /// A hint on how to keep the effect. Empty if the setting is dropped only because another one is.
     pub mend: String,
 }
 
@@ -33,7 +32,7 @@ impl fmt::Display for Loss {
 }
 
 impl Upgrader<'_> {
-    /// Notes that an element is dropped.
+    /// Records that an element is dropped.
     pub(super) fn lose(&mut self, node: NodeId, why: &str, mend: &str) {
         let element = self.element(node);
         let id = element.id().or(element.attribute("id-ref")).unwrap_or_default();
@@ -45,7 +44,7 @@ impl Upgrader<'_> {
         self.lose_part(node, what, why, mend);
     }
 
-    /// Notes that a part of an element is dropped.
+    /// Records that a part of an element is dropped.
     pub(super) fn lose_part(&mut self, node: NodeId, what: String, why: &str, mend: &str) {
         let element = self.element(node);
         let (line, id) = (element.line(), element.id().unwrap_or_default().to_owned());

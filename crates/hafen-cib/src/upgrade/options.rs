@@ -1,4 +1,4 @@
-//! Cluster options, options of resources and operations, nodes, and access control.
+//! Schema upgrade of cluster options, resource and operation options, nodes, and ACLs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,7 +6,7 @@ use super::{OLD_PREFIX, Upgrader};
 use crate::values::parse_boolean;
 use crate::xml::{Element, NodeId};
 
-/// Cluster options that were renamed before 3.0; most of them because a hyphen replaced an underscore.
+/// Cluster options that were renamed before 3.0, mostly from underscores to hyphens.
 const RENAMED_BEFORE_3: &[(&str, &str)] = &[
     ("no_quorum_policy", "no-quorum-policy"),
     ("symmetric_cluster", "symmetric-cluster"),
@@ -22,7 +22,7 @@ const RENAMED_BEFORE_3: &[(&str, &str)] = &[
     ("dc_deadtime", "dc-deadtime"),
     ("startup_fencing", "startup-fencing"),
 ];
-/// Cluster options that lost their meaning before 3.0, and what to do instead.
+/// Cluster options that became obsolete before 3.0, each with advice.
 pub(crate) const DROPPED_PROPERTIES: &[(&str, &str)] = &[
     ("default-resource-failure-stickiness", FAILURES),
     ("default_resource_failure_stickiness", FAILURES),
@@ -35,9 +35,9 @@ pub(crate) const DROPPED_PROPERTIES: &[(&str, &str)] = &[
 const FAILURES: &str = "set `migration-threshold` in rsc_defaults to the number of failures that are to move a resource, then \
                         remove it";
 const THRESHOLD: &str = "set `migration-threshold` in rsc_defaults if it is still wanted, then remove it";
-/// The one of them that had no effect any more.
+/// The one dropped option that had no effect, and so is not reported as a loss.
 const VOTES: &str = "expected-quorum-votes";
-/// Cluster options that became defaults of operations (`true`) or resources.
+/// Cluster options that became defaults: the old name, whether it moves to `op_defaults` (else `rsc_defaults`), and the new name.
 pub(crate) const MOVED_PROPERTIES: &[(&str, bool, &str)] = &[
     ("default-action-timeout", true, "timeout"),
     ("default_action_timeout", true, "timeout"),
@@ -46,7 +46,7 @@ pub(crate) const MOVED_PROPERTIES: &[(&str, bool, &str)] = &[
     ("is-managed-default", false, "is-managed"),
     ("is_managed_default", false, "is-managed"),
 ];
-/// Options of resources that lost their meaning before 3.0, and what to do instead.
+/// Resource options that became obsolete before 3.0, each with advice.
 const DROPPED_META_BEFORE_3: &[(&str, &str)] = &[
     ("isolation", BUNDLE),
     ("isolation-host", BUNDLE),
@@ -57,7 +57,7 @@ const DROPPED_META_BEFORE_3: &[(&str, &str)] = &[
 ];
 const BUNDLE: &str = "run the resource in a bundle";
 const MIGRATION: &str = "set `migration-threshold` to the number of failures that are to move the resource";
-/// Why an option is dropped.
+/// The reason reported for a dropped option.
 const UNKNOWN: &str = "there is no such option any more";
 
 /// Cluster options that were renamed in 4.0.
@@ -67,14 +67,14 @@ const RENAMED: &[(&str, &str)] = &[
     ("crmd-transition-delay", "transition-delay"),
 ];
 
-/// What a cluster option of old is called today.
+/// Returns the current name of a renamed cluster option.
 #[must_use]
 pub fn renamed_property(name: &str) -> Option<&'static str> {
     let mut all = RENAMED_BEFORE_3.iter().chain(RENAMED);
     all.find(|(old, _)| *old == name).map(|(_, today)| *today)
 }
 
-/// What to do instead of an option of resources that 3.0 dropped.
+/// Returns the advice for a resource option that 3.0 dropped.
 fn instead(name: &str) -> Option<&'static str> {
     DROPPED_META_BEFORE_3.iter().find(|(old, _)| *old == name).map(|(_, mend)| *mend)
 }
@@ -94,7 +94,7 @@ fn is_of_operation(element: Element<'_>) -> bool {
 }
 
 impl Upgrader<'_> {
-    /// What 3.0 did to options.
+    /// Applies the option changes of schema 3.0.
     pub(super) fn old_options(&mut self) {
         let mut renamed = BTreeSet::new();
         for pair in self.find(is_property) {
@@ -122,7 +122,7 @@ impl Upgrader<'_> {
         self.remove_all(&dropped);
     }
 
-    /// Of options that have come to the same name in a set, the first counts.
+    /// Keeps only the first of the properties that have the same name in one set, which renaming can cause.
     fn drop_repeated_properties(&mut self, renamed: &BTreeSet<NodeId>) {
         let mut seen = BTreeMap::new();
         for pair in self.find(is_property) {
@@ -133,7 +133,7 @@ impl Upgrader<'_> {
             }
             let first = *seen.entry((set, name)).or_insert(pair);
             if first != pair {
-                // Under one and the same name the first has always counted.
+                // If both had the same name before, the second never applied, so dropping it is no loss.
                 if renamed.contains(&first) != renamed.contains(&pair) {
                     self.lose_other_value(first, pair);
                 }
@@ -142,7 +142,7 @@ impl Upgrader<'_> {
         }
     }
 
-    /// Notes that of two options that are one today, the second goes, where it says something else.
+    /// Records the loss of the second of two nvpairs for the same option, if their values differ.
     fn lose_other_value(&mut self, first: NodeId, second: NodeId) {
         if self.value(first, "value") != self.value(second, "value") {
             let why = format!("`{}` sets the same option, and comes first", self.value(first, "id"));
@@ -181,7 +181,7 @@ impl Upgrader<'_> {
         known.unwrap_or_else(|| self.add(section, "meta_attributes", &[("id", id)]))
     }
 
-    /// Members were called normal.
+    /// Renames the node type `normal` to `member`.
     pub(super) fn old_nodes(&mut self) {
         for node in
             self.find(|element| element.name() == "node" && element.attribute("type") == Some("normal"))
@@ -190,7 +190,7 @@ impl Upgrader<'_> {
         }
     }
 
-    /// What 4.0 did to options.
+    /// Applies the option changes of schema 4.0.
     pub(super) fn options(&mut self) {
         for pair in self.find(is_property) {
             let name = self.value(pair, "name");
@@ -220,7 +220,7 @@ impl Upgrader<'_> {
             }
         });
         for pair in &dropped {
-            // The options of operations were never more than the cluster's own notes.
+            // The dropped operation options were only for the cluster's internal use, so they are not reported.
             if self.value(*pair, "name") == "restart-type" && self.value(*pair, "value") == "restart" {
                 self.lose(*pair, UNKNOWN, "give the order constraint `kind=Mandatory`");
             }
@@ -228,12 +228,12 @@ impl Upgrader<'_> {
         self.remove_all(&dropped);
     }
 
-    /// Pairs without a value say nothing, and neither do those that refer to them.
+    /// Removes nvpairs without a value, which have no effect, and the references to them.
     pub(super) fn pairs_without_value(&mut self) {
         let empty = self.find(|element| {
             let attribute = |name| element.attribute(name).is_some();
             let sets = ["instance_attributes", "meta_attributes", "utilization", "cluster_property_set"];
-            // One with anything else breaks its schema.
+            // An nvpair with any other attribute violates its schema.
             let bare = attribute("id") && attribute("name") && element.attributes().count() == 2;
             element.name() == "nvpair" && bare && sets.iter().any(|set| parent_is(element, set))
         });
@@ -245,7 +245,7 @@ impl Upgrader<'_> {
         self.remove_all(&empty);
     }
 
-    /// Hosts to which others only sent pings become members on which nothing runs.
+    /// Converts nodes of type `ping` to members, and bans all resources from them.
     pub(super) fn ping_nodes(&mut self) {
         for node in self.find(|element| element.name() == "node" && element.attribute("type") == Some("ping"))
         {
@@ -264,7 +264,7 @@ impl Upgrader<'_> {
         }
     }
 
-    /// Users whose rights were written with them get a role of their own.
+    /// Converts the ACL syntax of schemas before 2.0. A user's inline permissions move into a new role.
     pub(super) fn access_control(&mut self) {
         for user in self.find(|element| element.name() == "acl_user") {
             let target = self.rename(user, "acl_target");

@@ -1,15 +1,15 @@
-//! Resources and their operations.
+//! Schema upgrade of resources and their operations.
 
 use super::{OLD_PREFIX, PREFIX, Upgrader};
 use crate::xml::{Element, NodeId};
 
-/// Classes of agents that are not known any more.
+/// Agent classes that the current schema lacks, each with advice.
 const DROPPED_CLASSES: [(&str, &str); 2] = [
     ("nagios", "run the check by an agent of class `ocf`"),
     ("upstart", "make it a systemd unit (class `systemd`)"),
 ];
 
-/// Why a resource cannot run any more, and what to do; nothing for one that can.
+/// Returns the reason why a resource is unsupported, and a hint, or `None` if it is supported.
 fn why_dropped(element: Element<'_>) -> Option<(String, &'static str)> {
     match element.name() {
         "primitive" | "template" => {
@@ -25,8 +25,8 @@ fn why_dropped(element: Element<'_>) -> Option<(String, &'static str)> {
 }
 
 impl Upgrader<'_> {
-    /// What 3.0 did to operations: what a start requires became an option of its resource, and parameters of operations
-    /// were given up where they were meant as options.
+    /// Applies the operation changes of schema 3.0. `requires` of a start becomes a meta attribute of the resource. Operation
+    /// parameters that were meant as options are dropped.
     pub(super) fn old_operations(&mut self) {
         for operation in
             self.find(|element| element.name() == "op" && element.attribute("requires").is_some())
@@ -69,14 +69,14 @@ impl Upgrader<'_> {
         let is_start = operation.is_some_and(|operation| operation.attribute("name") == Some("start"));
         let mend = match self.value(pair, "name").as_str() {
             "timeout" => "set the attribute `timeout` of the operation",
-            // Nothing but a start ever required something.
+            // `requires` had an effect only on a start.
             _ if !is_start => return,
             _ => "set the meta attribute `requires` of the resource",
         };
         self.lose(pair, "it is no parameter of an operation any more", mend);
     }
 
-    /// The set of options that an upgrade gives a resource.
+    /// Returns the resource's `meta_attributes` set for upgraded options, and creates it if it is missing.
     fn own_options(&mut self, resource: NodeId) -> NodeId {
         let id = format!("{OLD_PREFIX}{}-meta", self.value(resource, "id"));
         let known = self.element(resource).children().find(|set| set.id() == Some(id.as_str()));
@@ -86,7 +86,7 @@ impl Upgrader<'_> {
         }
     }
 
-    /// A colocation's score cannot come from attributes.
+    /// Drops `score-attribute` and `score-attribute-mangle` from colocations.
     pub(super) fn old_colocations(&mut self) {
         for colocation in self.find(|element| element.name() == "rsc_colocation") {
             for name in ["score-attribute", "score-attribute-mangle"] {
@@ -101,7 +101,7 @@ impl Upgrader<'_> {
         }
     }
 
-    /// Resources that cannot run any more go, and with them what names them.
+    /// Removes unsupported resources and all references to them. Also renames a container's `masters` to `promoted-max`.
     pub(super) fn dropped_resources(&mut self) {
         let mut gone = self.find(|element| why_dropped(element).is_some());
         for node in &gone {
@@ -155,7 +155,7 @@ impl Upgrader<'_> {
         }
     }
 
-    /// Removes constraints, members of sets and tags that name resources which are gone.
+    /// Removes the constraints, set members and tag members that name these resources, and any elements that this leaves empty.
     fn forget(&mut self, ids: &[String]) {
         let names = |element: Element<'_>, attribute: &str| {
             element.attribute(attribute).is_some_and(|id| ids.iter().any(|gone| gone == id))
@@ -194,7 +194,7 @@ impl Upgrader<'_> {
         }
     }
 
-    /// A resource that could be master became a promotable clone.
+    /// Converts each `<master>` to a promotable clone.
     pub(super) fn masters(&mut self) {
         for master in self.find(|element| element.name() == "master") {
             let clone = self.rename(master, "clone");

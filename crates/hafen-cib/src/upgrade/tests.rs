@@ -114,7 +114,7 @@ fn access_control_gets_roles() {
     ));
 }
 
-/// What an upgrade of these parts of a configuration says that it drops, each with its line.
+/// Returns the losses that an upgrade of these configuration parts reports, each with its line.
 fn lost(schema: &str, [options, resources, constraints]: [&str; 3]) -> Vec<String> {
     let source = format!(
         "<cib validate-with=\"{schema}\" admin_epoch=\"0\" epoch=\"1\" num_updates=\"0\"><configuration><crm_config><cluster_property_set id=\"o\">{options}\

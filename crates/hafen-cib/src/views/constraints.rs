@@ -1,4 +1,4 @@
-//! Constraints: location, colocation, order.
+//! Views of location, colocation and order constraints.
 
 use crate::cib::Cib;
 use crate::values::Score;
@@ -7,11 +7,8 @@ use crate::xml::Element;
 /// A constraint of the configuration.
 #[derive(Debug, Clone, Copy)]
 pub enum Constraint<'a> {
-    /// Where resources may run.
     Location(Location<'a>),
-    /// What runs together.
     Colocation(Colocation<'a>),
-    /// What runs first.
     Order(Order<'a>),
     /// Anything else, such as `rsc_ticket`.
     Other(Element<'a>),
@@ -36,7 +33,7 @@ pub struct ResourceSet<'a>(pub Element<'a>);
 /// A `<resource_ref>` of a set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ResourceSetMember<'a> {
-    /// The resource's id.
+    /// The resource's ID.
     pub resource: &'a str,
 }
 
@@ -49,32 +46,28 @@ fn sets(element: Element<'_>) -> impl Iterator<Item = ResourceSet<'_>> {
 }
 
 impl<'a> Location<'a> {
-    /// The resource, if it is named.
     pub fn resource(self) -> Option<&'a str> {
         self.0.attribute("rsc")
     }
 
-    /// The regular expression for resources' ids, if there is one.
+    /// The regular expression that selects resource IDs, if any.
     pub fn resource_pattern(self) -> Option<&'a str> {
         self.0.attribute("rsc-pattern")
     }
 
-    /// The node, if it is named.
     pub fn node(self) -> Option<&'a str> {
         self.0.attribute("node")
     }
 
-    /// The score; `None` if it is in rules, or cannot be read.
+    /// The score, or `None` if it is invalid or is given in rules.
     pub fn score(self) -> Option<Score> {
         score_of(self.0)
     }
 
-    /// The rules.
     pub fn rules(self) -> impl Iterator<Item = Element<'a>> {
         self.0.children_named("rule")
     }
 
-    /// The role that the constraint is about.
     pub fn role(self) -> Option<&'a str> {
         self.0.attribute("role")
     }
@@ -84,7 +77,6 @@ impl<'a> Location<'a> {
         self.0.attribute("resource-discovery").unwrap_or("always")
     }
 
-    /// The sets, if the constraint is about several resources.
     pub fn sets(self) -> impl Iterator<Item = ResourceSet<'a>> {
         sets(self.0)
     }
@@ -96,59 +88,56 @@ impl<'a> Colocation<'a> {
         self.0.attribute("rsc")
     }
 
-    /// The resource that it depends on.
+    /// The primary resource, which the dependent one is placed relative to.
     pub fn with_resource(self) -> Option<&'a str> {
         self.0.attribute("with-rsc")
     }
 
-    /// The role of the dependent.
+    /// The role of the dependent resource.
     pub fn role(self) -> Option<&'a str> {
         self.0.attribute("rsc-role")
     }
 
-    /// The role of the other.
+    /// The role of the primary resource.
     pub fn with_role(self) -> Option<&'a str> {
         self.0.attribute("with-rsc-role")
     }
 
-    /// The score; `None` if it cannot be read or is missing, which counts as 0.
+    /// The score, or `None` if it is missing or invalid, which counts as 0.
     pub fn score(self) -> Option<Score> {
         score_of(self.0)
     }
 
-    /// The node attribute that has to be the same; `#uname` means the same node.
+    /// The node attribute whose values must match. `#uname` means the same node.
     pub fn node_attribute(self) -> &'a str {
         self.0.attribute("node-attribute").unwrap_or("#uname")
     }
 
-    /// The sets, if the constraint is about several resources.
     pub fn sets(self) -> impl Iterator<Item = ResourceSet<'a>> {
         sets(self.0)
     }
 }
 
 impl<'a> Order<'a> {
-    /// What comes first.
     pub fn first(self) -> Option<&'a str> {
         self.0.attribute("first")
     }
 
-    /// What comes then.
     pub fn then(self) -> Option<&'a str> {
         self.0.attribute("then")
     }
 
-    /// What has to be done with the first.
+    /// The action of the `first` resource. The default is `start`.
     pub fn first_action(self) -> &'a str {
         self.0.attribute("first-action").unwrap_or("start")
     }
 
-    /// What is done then; the same as with the first if it is not said.
+    /// The action of the `then` resource. The default is the first action.
     pub fn then_action(self) -> &'a str {
         self.0.attribute("then-action").unwrap_or_else(|| self.first_action())
     }
 
-    /// `Mandatory`, `Optional` or `Serialize`; an old score of 0 means `Optional`.
+    /// `Mandatory`, `Optional` or `Serialize`. Without `kind`, a legacy score of 0 means `Optional`.
     pub fn kind(self) -> &'a str {
         match (self.0.attribute("kind"), score_of(self.0)) {
             (Some(kind), _) => kind,
@@ -157,12 +146,11 @@ impl<'a> Order<'a> {
         }
     }
 
-    /// Whether stopping goes the other way round; `None` if it is not said.
+    /// Whether the reverse order applies to stopping, or `None` if it is not set.
     pub fn symmetrical(self) -> Option<bool> {
         self.0.attribute("symmetrical").and_then(crate::values::parse_boolean)
     }
 
-    /// The sets, if the constraint is about several resources.
     pub fn sets(self) -> impl Iterator<Item = ResourceSet<'a>> {
         sets(self.0)
     }
@@ -185,12 +173,10 @@ impl<'a> ResourceSet<'a> {
         self.0.attribute("require-all").and_then(crate::values::parse_boolean).unwrap_or(true)
     }
 
-    /// The role that the set is about.
     pub fn role(self) -> Option<&'a str> {
         self.0.attribute("role")
     }
 
-    /// The action that the set is about.
     pub fn action(self) -> Option<&'a str> {
         self.0.attribute("action")
     }

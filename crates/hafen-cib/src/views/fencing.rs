@@ -1,4 +1,4 @@
-//! Fence devices and the topology of fencing.
+//! Views of fence devices and the fencing topology.
 
 use std::collections::BTreeMap;
 
@@ -7,10 +7,10 @@ use crate::cib::Cib;
 use crate::values::{Score, parse_duration_ms, parse_timeout_ms};
 use crate::xml::Element;
 
-/// The agent that stands for a host's own watchdog.
+/// The agent that represents a host's own watchdog.
 pub const WATCHDOG_AGENT: &str = "fence_watchdog";
 
-/// The levels that a topology may have.
+/// The valid indexes of fencing levels.
 pub const LEVELS: std::ops::RangeInclusive<u32> = 1..=9;
 
 /// A fence device of the configuration.
@@ -20,46 +20,42 @@ pub struct FencingDevice<'a> {
 }
 
 impl<'a> FencingDevice<'a> {
-    /// The resource that it is.
     pub fn resource(self) -> Resource<'a> {
         self.resource
     }
 
-    /// Its id.
     pub fn id(self) -> &'a str {
         self.resource.id()
     }
 
-    /// Its agent, such as `fence_ipmilan` or `external/rackpdu`.
+    /// The agent, such as `fence_ipmilan` or `external/rackpdu`.
     pub fn agent(self) -> &'a str {
         self.resource.agent_type()
     }
 
-    /// Whether it is a host's own watchdog, which needs nobody to run it.
+    /// Whether the device is the target's own watchdog, which no other host has to run.
     pub fn is_watchdog(self) -> bool {
         self.agent() == WATCHDOG_AGENT
     }
 
-    /// A parameter.
     pub fn parameter(self, name: &str) -> Option<&'a str> {
         self.resource.instance_attribute(name)
     }
 
-    /// A device with `target-role=Stopped` is never used.
+    /// Whether the device may be used. One with `target-role=Stopped` never is.
     pub fn is_enabled(self) -> bool {
         !self.resource.meta("target-role").is_some_and(|role| role.eq_ignore_ascii_case("Stopped"))
     }
 
-    /// Whether it gives hosts back their access when they return (`provides=unfencing`).
+    /// Whether the device restores the access of returning hosts (`provides=unfencing`).
     pub fn provides_unfencing(self) -> bool {
         self.resource.meta("provides").is_some_and(|words| words.split(',').any(|w| w.trim() == "unfencing"))
     }
 
-    /// The names of the hosts that it shoots, as its configuration says; `None` if only the device knows.
+    /// Returns the hosts that the configuration lists as targets, or `None` if it has no static list.
     ///
-    /// These are the names in `pcmk_host_list` and `pcmk_host_map`; for agents of cluster-glue, which know neither,
-    /// those in their own `hostlist` and `hostname`. A device with a fixed outlet is for one host at most, whatever
-    /// is listed.
+    /// The names come from `pcmk_host_list` and `pcmk_host_map`. For a cluster-glue agent without either, they come from its own
+    /// `hostlist` and `hostname`. A device with a fixed outlet has at most one target, whatever is listed.
     pub fn listed_targets(self) -> Option<Vec<String>> {
         if let Some(outlet) = self.fixed_outlet() {
             return Some(outlet.host.into_iter().collect());
@@ -89,13 +85,13 @@ impl<'a> FencingDevice<'a> {
         listed.then_some(names)
     }
 
-    /// Whether it may shoot a host, as far as its configuration tells.
+    /// Whether the configuration allows the device to fence a host.
     pub fn may_target(self, uname: &str) -> bool {
         self.listed_targets().is_none_or(|names| names.iter().any(|name| name.eq_ignore_ascii_case(uname)))
     }
 
-    /// How long it waits before it shoots a host, in milliseconds: at least (`pcmk_delay_base`) and at most
-    /// (`pcmk_delay_max`, which holds both).
+    /// Returns the minimum and maximum delay before fencing a host, in milliseconds. The minimum is `pcmk_delay_base`. The
+    /// maximum is `pcmk_delay_max`, which includes the base delay.
     pub fn delay_ms(self, uname: &str) -> (u64, u64) {
         let base =
             self.parameter("pcmk_delay_base").map_or(0, |text| delay_base_ms(text, uname).unwrap_or(0));
@@ -103,7 +99,7 @@ impl<'a> FencingDevice<'a> {
         (base, most.max(base))
     }
 
-    /// How long an action may take, in milliseconds: `pcmk_ACTION_timeout`, else `stonith-timeout`.
+    /// Returns an action's timeout in milliseconds: `pcmk_ACTION_timeout`, or else `stonith-timeout`.
     pub fn action_timeout_ms(self, cib: &Cib, action: &str) -> u64 {
         let own = self.parameter(&format!("pcmk_{action}_timeout")).and_then(parse_timeout_ms);
         own.and_then(|timeout| u64::try_from(timeout).ok())
@@ -116,18 +112,18 @@ pub(super) fn is_cluster_glue(agent: &str) -> bool {
     agent.contains('/') || !agent.starts_with("fence_")
 }
 
-/// The names in a list of hosts: separated by commas, semicolons or blanks.
+/// Splits a host list at commas, semicolons and whitespace.
 pub fn host_list(text: &str) -> impl Iterator<Item = String> + '_ {
     text.split(|c: char| c == ',' || c == ';' || c.is_whitespace())
         .filter(|name| !name.is_empty())
         .map(str::to_owned)
 }
 
-/// Reads `pcmk_host_map`: `node1:1;node2:2,3`. A backslash takes its meaning from a separator.
+/// Parses `pcmk_host_map`, such as `node1:1;node2:2,3`, into hosts and ports. A backslash escapes a separator.
 ///
 /// # Errors
 ///
-/// The part that has no name, no port, or ends in a backslash.
+/// Returns the entry that lacks a name or a port, or ends in a backslash.
 pub fn host_map(text: &str) -> Result<Vec<(String, String)>, String> {
     let mut entries = Vec::new();
     let (mut name, mut port, mut escaped) = (String::new(), None::<String>, false);
@@ -157,11 +153,12 @@ pub fn host_map(text: &str) -> Result<Vec<(String, String)>, String> {
             }
         }
     }
-    // The separator that was added is what the backslash at the end took.
+    // A trailing backslash has escaped the `;` that was appended above.
     if part.is_empty() { Ok(entries) } else { Err(part.trim_end_matches(';').to_owned()) }
 }
 
-/// The delay that `pcmk_delay_base` gives a host: one time for all, or `node1:0s;node2:5s`. `None`: it is neither.
+/// Returns a host's delay from `pcmk_delay_base`, which is one duration for all hosts or a map such as `node1:0s;node2:5s`.
+/// Returns `None` if the text is invalid.
 pub fn delay_base_ms(text: &str, uname: &str) -> Option<u64> {
     if !text.contains([':', '=']) {
         return parse_duration_ms(text);
@@ -179,27 +176,26 @@ pub fn delay_base_ms(text: &str, uname: &str) -> Option<u64> {
 pub struct FencingLevel<'a>(Element<'a>);
 
 impl<'a> FencingLevel<'a> {
-    /// The element.
     pub fn element(self) -> Element<'a> {
         self.0
     }
 
-    /// When it is tried: 1 first. `None` if it is not a number.
+    /// The order in which the level is tried, from 1. `None` if it is not a number.
     pub fn index(self) -> Option<u32> {
         self.0.attribute("index")?.trim().parse().ok()
     }
 
-    /// The host that it is for, where it names one.
+    /// The target host, if the level names one directly.
     pub fn target(self) -> Option<&'a str> {
         self.0.attribute("target")
     }
 
-    /// The ids of its devices.
+    /// The IDs of the level's devices.
     pub fn devices(self) -> impl Iterator<Item = &'a str> {
         self.0.attribute("devices").unwrap_or("").split(',').map(str::trim).filter(|id| !id.is_empty())
     }
 
-    /// Whether it is for a host by name or by an attribute of it. Patterns are not judged here; `None` for them.
+    /// Whether the level targets a host, by name or by node attribute. Returns `None` for a pattern, which is not evaluated here.
     pub fn is_for(self, cib: &Cib, uname: &str) -> Option<bool> {
         if let Some(target) = self.target() {
             return Some(target.eq_ignore_ascii_case(uname));
@@ -220,15 +216,14 @@ impl Cib {
             .map(|resource| FencingDevice { resource })
     }
 
-    /// The levels of fencing, in the order of the source.
+    /// The fencing levels, in source order.
     pub fn fencing_levels(&self) -> impl Iterator<Item = FencingLevel<'_>> {
         let topology = self.section("fencing-topology");
         topology.into_iter().flat_map(|topology| topology.children_named("fencing-level")).map(FencingLevel)
     }
 
-    /// Whether a location constraint keeps a resource off a node: one with a negative score that names the node, or a
-    /// rule that does so by `#uname`. In a cluster where resources run only where allowed, also the lack of one that
-    /// allows it.
+    /// Whether a location constraint keeps a resource off a node. That is a negative score for the node, given directly or by a
+    /// `#uname eq` rule. In an opt-in cluster, the lack of a constraint that allows the node counts too.
     pub fn is_kept_off(&self, resource: &str, node: Node<'_>) -> bool {
         let mut allowed = self.property_boolean("symmetric-cluster");
         for constraint in self.configured_constraints() {
@@ -250,15 +245,15 @@ impl Cib {
         !allowed
     }
 
-    /// Whether a lost host's own watchdog is counted on. More than half of the configured hosts have to be left without
-    /// it, which of two hosts they never are, with a quorum device or without.
+    /// Whether the cluster relies on a lost host's watchdog. That requires more than half of the configured hosts to remain
+    /// without the lost one, which is never true of two hosts, even with a quorum device.
     pub fn counts_on_watchdog(&self) -> bool {
         let hosts = self.configured_nodes().filter(|node| node.node_type() == "member").count();
         self.property_timeout_ms("stonith-watchdog-timeout") > 0 && hosts != 2
     }
 
-    /// Whether others can fence a host: a host that hangs cannot run its device itself, so one that is for it must be allowed on
-    /// another host.
+    /// Whether other hosts can fence a host. A hung host cannot run its own device, so a device that targets it must be allowed
+    /// on another host, or be a watchdog.
     pub fn others_can_fence(&self, target: Node<'_>) -> bool {
         let is_other = |node: &Node<'_>| node.node_type() != "ping" && node.uname() != target.uname();
         let devices = self.fencing_devices().filter(|device| device.is_enabled());
@@ -268,7 +263,8 @@ impl Cib {
         })
     }
 
-    /// Whether fencing may happen at all: it is enabled, and there is a device or a watchdog that is counted on.
+    /// Whether fencing is possible at all: it is enabled, and there is an enabled device or a non-zero
+    /// `stonith-watchdog-timeout`.
     pub fn can_fence(&self) -> bool {
         self.property_boolean("stonith-enabled")
             && (self.fencing_devices().any(FencingDevice::is_enabled)
@@ -276,7 +272,7 @@ impl Cib {
     }
 }
 
-/// Whether a rule is `#uname eq NAME` alone.
+/// Whether a rule consists only of `#uname eq NAME`.
 fn rule_names(rule: Element<'_>, uname: &str) -> bool {
     let mut parts = rule.children();
     let (Some(expression), None) = (parts.next(), parts.next()) else { return false };

@@ -1,4 +1,4 @@
-//! Typed views of the configuration and the status. They borrow the tree and hold nothing.
+//! Typed views of the configuration and the status. They borrow the tree and own no data.
 
 mod constraints;
 mod fencing;

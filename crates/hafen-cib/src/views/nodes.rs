@@ -10,17 +10,15 @@ use crate::xml::Element;
 pub struct Node<'a>(Element<'a>);
 
 impl<'a> Node<'a> {
-    /// The element.
     pub fn element(self) -> Element<'a> {
         self.0
     }
 
-    /// The node's id, which its `node_state` carries as well.
+    /// The node's ID, which its `node_state` also has.
     pub fn id(self) -> &'a str {
         self.0.id().unwrap_or("")
     }
 
-    /// The node's name.
     pub fn uname(self) -> &'a str {
         self.0.attribute("uname").unwrap_or("")
     }
@@ -35,7 +33,7 @@ impl<'a> Node<'a> {
         Pairs::of(self.0, "instance_attributes", None, NO_RULES)
     }
 
-    /// What the node offers.
+    /// The node's capacity.
     pub fn utilization(self) -> Pairs<'a> {
         Pairs::of(self.0, "utilization", None, NO_RULES)
     }
@@ -57,7 +55,6 @@ impl Cib {
         self.nodes().into_iter().flat_map(|nodes| nodes.children_named("node")).map(Node)
     }
 
-    /// The node of a name.
     pub fn configured_node(&self, uname: &str) -> Option<Node<'_>> {
         self.configured_nodes().find(|node| node.uname() == uname)
     }

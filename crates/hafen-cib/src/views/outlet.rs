@@ -1,25 +1,27 @@
-//! Fence devices whose parameters name the outlet. They switch that one, whichever host is to be fenced.
+//! Fence devices whose parameters name a fixed outlet. Such a device switches that outlet regardless of the fencing target. So it
+//! may target only the host on that outlet, and no host if the configuration does not identify one. Otherwise it would power off
+//! the wrong host, and report the target as fenced.
 
 use super::FencingDevice;
 use super::fencing::{host_list, host_map, is_cluster_glue};
 use crate::fence_options::name_of_today;
 
-/// What tells hosts apart beside the outlet: the same outlet of another device is another outlet.
+/// Host arguments that distinguish hosts even if `plug` is fixed: the same outlet of another device is a different outlet.
 const APART: [&str; 3] = ["ip", "ipport", "uuid"];
 
 /// The outlet that a device always switches.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FixedOutlet<'a> {
-    /// The parameter that names it: `plug`, `port`, or what `pcmk_host_argument` says.
+    /// The parameter that names the outlet: `plug`, `port`, or the one in `pcmk_host_argument`.
     pub parameter: &'a str,
-    /// Its name at the device.
+    /// The outlet's name on the device.
     pub value: &'a str,
-    /// The one host that is switched; `None`: the configuration does not say which, or contradicts itself.
+    /// The host on the outlet, or `None` if the configuration is ambiguous or contradictory.
     pub host: Option<String>,
 }
 
 impl FixedOutlet<'_> {
-    /// Why the device fences nobody, and what to do; `None`: it is known whom it fences.
+    /// Returns a problem and a hint if the host on the outlet is unknown, so that the device can fence no host.
     pub fn fault(&self, device: &str) -> Option<(String, String)> {
         let Self { parameter, value, host: None } = self else { return None };
         Some((
@@ -36,7 +38,7 @@ impl FixedOutlet<'_> {
 }
 
 impl<'a> FencingDevice<'a> {
-    /// The outlet that the device switches for every host, where its parameters name one.
+    /// Returns the outlet that the device switches for every target, if its parameters name one.
     pub fn fixed_outlet(self) -> Option<FixedOutlet<'a>> {
         if self.is_watchdog() || is_cluster_glue(self.agent()) {
             return None;
@@ -52,7 +54,7 @@ impl<'a> FencingDevice<'a> {
         Some(FixedOutlet { parameter, value, host: self.host_at(value) })
     }
 
-    /// The one host of an outlet: the only one that the configuration lists, else the one with the outlet's name.
+    /// Returns the host on an outlet: the only listed host, or else the host that has the outlet's name.
     fn host_at(self, outlet: &str) -> Option<String> {
         let mut nodes = self.resource().cib().configured_nodes().map(|node| node.uname().to_owned());
         let named = nodes.find(|name| name.eq_ignore_ascii_case(outlet));
@@ -62,7 +64,8 @@ impl<'a> FencingDevice<'a> {
             && let Some(map) = self.parameter("pcmk_host_map")
         {
             let map = host_map(map).ok()?;
-            // The map is not used beside a fixed outlet: a host that it puts elsewhere is not the one that is switched.
+            // The map is not used if the outlet is fixed. A host that is mapped to another outlet is not the one that is
+            // switched.
             if let [(_, port)] = &map[..]
                 && port != outlet
             {
@@ -75,7 +78,7 @@ impl<'a> FencingDevice<'a> {
             (Some(first), None) => {
                 listed.iter().all(|name| name.eq_ignore_ascii_case(first)).then(|| first.clone())
             }
-            // An outlet with the name of another host is that host's.
+            // An outlet that is named after a host belongs to that host, even if others are listed.
             (Some(_), Some(named)) => {
                 listed.iter().any(|name| name.eq_ignore_ascii_case(&named)).then_some(named)
             }
@@ -87,7 +90,7 @@ impl<'a> FencingDevice<'a> {
 mod tests {
     use crate::Cib;
 
-    /// The hosts that a device may shoot, of h1 to h3.
+    /// Returns the hosts, of h1 to h3, that a device may fence.
     fn shot(agent: &str, parameters: &[(&str, &str)]) -> String {
         let pair = |(name, value): &(&str, &str)| {
             format!("<nvpair id=\"f-{name}\" name=\"{name}\" value=\"{value}\"/>")
@@ -141,10 +144,10 @@ mod tests {
         assert_eq!(shot("fence_ipmilan", &[("ip", "10.0.0.1")]), all);
         assert_eq!(shot("fence_x", &[("plug", "")]), all);
         assert_eq!(shot("fence_x", &[("pcmk_host_map", "h1:1;h2:2")]), "h1 h2");
-        // Outlet 1 of each host's own switch.
+        // Each host is on outlet 1 of its own switch.
         let own = [("plug", "1"), ("pcmk_host_argument", "ip"), ("pcmk_host_map", "h1:a;h2:b")];
         assert_eq!(shot("fence_x", &own), "h1 h2");
-        // Of cluster-glue's agents `port` is the network port.
+        // For cluster-glue agents, `port` is the network port.
         assert_eq!(shot("ipmilan", &[("port", "623"), ("hostname", "h1")]), "h1");
     }
 }

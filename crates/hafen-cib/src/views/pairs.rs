@@ -1,26 +1,26 @@
-//! Sets of name-value pairs: `instance_attributes`, `meta_attributes`, `utilization`, properties.
+//! Views of nvpair sets: `instance_attributes`, `meta_attributes`, `utilization` and cluster properties.
 
 use crate::values::Score;
 use crate::xml::Element;
 
-/// Whether a `<rule>` of a set of pairs holds.
+/// A callback that evaluates the `<rule>` of a set.
 pub type RuleHolds<'r> = &'r dyn Fn(Element<'_>) -> bool;
 
-/// The answer that no rule holds: sets with a rule are left out.
+/// The rule callback that skips all sets with a rule.
 pub const NO_RULES: RuleHolds<'static> = &|_| false;
 
-/// How many sets may refer on to another one (`id-ref`) before the chain is left.
+/// Limit of the length of an `id-ref` chain.
 const REFERENCES_MAXIMUM: usize = 16;
 
-/// The sets of pairs of one kind below one element, the one that counts first at the front.
+/// An element's nvpair sets of one kind, in order of precedence.
 #[derive(Debug, Clone)]
 pub struct Pairs<'a> {
     sets: Vec<Element<'a>>,
 }
 
 impl<'a> Pairs<'a> {
-    /// The sets named `set_name` below `owner` whose rules hold, by falling `score`, then by their order;
-    /// a set with the id `first_id` stands before all.
+    /// Collects the sets named `set_name` below `owner` whose rules pass. The set with the ID `first_id` comes first. The others
+    /// follow by descending `score`, then in document order.
     pub fn of(owner: Element<'a>, set_name: &str, first_id: Option<&str>, rules: RuleHolds<'_>) -> Pairs<'a> {
         let referred = owner.children_named(set_name).filter_map(follow);
         let mut sets: Vec<Element<'a>> = referred.filter(|set| set.child("rule").is_none_or(rules)).collect();
@@ -31,18 +31,17 @@ impl<'a> Pairs<'a> {
         Pairs { sets }
     }
 
-    /// The value of a name.
     pub fn get(&self, name: &str) -> Option<&'a str> {
         self.iter().find(|(found, _)| *found == name).map(|(_, value)| value)
     }
 
-    /// All pairs; the first of a name counts.
+    /// Returns all pairs in order of precedence. The first pair with a name applies.
     pub fn iter(&self) -> impl Iterator<Item = (&'a str, &'a str)> {
         self.sets.iter().flat_map(|set| set.children_named("nvpair")).filter_map(pair)
     }
 }
 
-/// The element that an `id-ref` leads to, or the element itself.
+/// Resolves an element's `id-ref`, or returns the element if it has none. Returns `None` for a broken or overlong chain.
 pub(crate) fn follow(mut element: Element<'_>) -> Option<Element<'_>> {
     for _ in 0..REFERENCES_MAXIMUM {
         match element.attribute("id-ref") {
@@ -55,12 +54,12 @@ pub(crate) fn follow(mut element: Element<'_>) -> Option<Element<'_>> {
     None
 }
 
-/// The name and value of an `<nvpair>`; a reference may bring its own name.
+/// Returns the name and value of an `<nvpair>`. A reference may override the name.
 fn pair(element: Element<'_>) -> Option<(&str, &str)> {
     Some((name_of(element)?, follow(element)?.attribute("value")?))
 }
 
-/// The name of an `<nvpair>`: its own, or that of the one that it refers to.
+/// Returns the name of an `<nvpair>`, or else that of the nvpair that it refers to.
 pub(crate) fn name_of(element: Element<'_>) -> Option<&str> {
     element.attribute("name").or_else(|| follow(element)?.attribute("name"))
 }

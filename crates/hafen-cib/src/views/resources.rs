@@ -8,18 +8,16 @@ use crate::options::{DEFAULT_MARK, OPERATION_OPTIONS, RESOURCE_OPTIONS, find};
 use crate::values::{parse_boolean, parse_duration_ms, parse_timeout_ms};
 use crate::xml::Element;
 
-/// What a resource is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ResourceKind {
-    /// One agent.
     Primitive,
-    /// Resources that run together, one after the other.
+    /// Resources that run on one node and start in order.
     Group,
-    /// A resource that runs several times.
+    /// A resource with several instances.
     Clone,
     /// A resource in containers.
     Bundle,
-    /// What primitives share; no resource itself.
+    /// Settings that primitives share. A template is not a resource itself.
     Template,
 }
 
@@ -31,42 +29,37 @@ pub struct Resource<'a> {
 }
 
 impl<'a> Resource<'a> {
-    /// The resource of an element; `None` if it is none.
+    /// Wraps an element, or returns `None` if it is neither a resource nor a template.
     pub fn new(cib: &'a Cib, element: Element<'a>) -> Option<Resource<'a>> {
         kind(element).map(|_| Resource { cib, element })
     }
 
-    /// The configuration that it is part of.
     pub(super) fn cib(self) -> &'a Cib {
         self.cib
     }
 
-    /// The element.
     pub fn element(self) -> Element<'a> {
         self.element
     }
 
-    /// The id.
     pub fn id(self) -> &'a str {
         self.element.id().unwrap_or("")
     }
 
-    /// What it is.
     pub fn kind(self) -> ResourceKind {
         kind(self.element).unwrap_or(ResourceKind::Primitive)
     }
 
-    /// The resources inside of a group, clone or bundle.
+    /// The members of a group, clone or bundle.
     pub fn children(self) -> impl Iterator<Item = Resource<'a>> {
         self.element.children().filter_map(move |child| Resource::new(self.cib, child))
     }
 
-    /// The group, clone or bundle around it.
+    /// The enclosing group, clone or bundle.
     pub fn parent(self) -> Option<Resource<'a>> {
         Resource::new(self.cib, self.element.parent()?)
     }
 
-    /// The template it is made from.
     pub fn template(self) -> Option<Element<'a>> {
         let found = self.cib.document().by_id(self.element.attribute("template")?)?;
         (found.name() == "template").then_some(found)
@@ -82,7 +75,6 @@ impl<'a> Resource<'a> {
         self.own_or_template("provider")
     }
 
-    /// The agent's type.
     pub fn agent_type(self) -> &'a str {
         self.own_or_template("type")
     }
@@ -92,7 +84,6 @@ impl<'a> Resource<'a> {
         own.or_else(|| self.template()?.attribute(name)).unwrap_or("")
     }
 
-    /// Whether it is a device for fencing.
     pub fn is_fencing_device(self) -> bool {
         self.class() == "stonith"
     }
@@ -103,20 +94,20 @@ impl<'a> Resource<'a> {
         layers.collect::<Vec<_>>().into_iter()
     }
 
-    /// A meta-attribute: its own, its template's, that of the group or clone around it, that of
-    /// `rsc_defaults`, or Pacemaker's default.
+    /// Returns a meta attribute. Searches the resource, its template, the enclosing group or clone, `rsc_defaults`, and
+    /// Pacemaker's defaults, in that order.
     pub fn meta(self, name: &str) -> Option<&'a str> {
         self.meta_with(name, NO_RULES)
     }
 
-    /// The same as [`Resource::meta`], with rules judged by the caller.
+    /// Like [`Resource::meta`], but `rules` evaluates the rules.
     pub fn meta_with(self, name: &str, rules: RuleHolds<'_>) -> Option<&'a str> {
         self.configured_meta(name, rules)
             .filter(|value| *value != DEFAULT_MARK)
             .or_else(|| find(RESOURCE_OPTIONS, name)?.default)
     }
 
-    /// A meta-attribute as it is configured, without Pacemaker's default.
+    /// Returns a configured meta attribute, without falling back to Pacemaker's default.
     pub fn configured_meta(self, name: &str, rules: RuleHolds<'_>) -> Option<&'a str> {
         let mut resource = Some(self);
         while let Some(current) = resource {
@@ -129,7 +120,7 @@ impl<'a> Resource<'a> {
         Pairs::of(defaults, "meta_attributes", None, rules).get(name)
     }
 
-    /// A meta-attribute that is true or false; `false` if it has neither value nor default.
+    /// Returns a boolean meta attribute, or `false` if it has neither a value nor a default.
     pub fn meta_boolean(self, name: &str) -> bool {
         self.meta(name).and_then(parse_boolean).unwrap_or(false)
     }
@@ -144,7 +135,7 @@ impl<'a> Resource<'a> {
         self.merged("instance_attributes")
     }
 
-    /// What the resource needs of a node, sorted by name.
+    /// The capacity that the resource needs on a node, sorted by name.
     pub fn utilization(self) -> Vec<(&'a str, &'a str)> {
         self.merged("utilization")
     }
@@ -159,8 +150,7 @@ impl<'a> Resource<'a> {
         merged.into_iter().collect()
     }
 
-    /// The configured operations; those of the template where the resource has none of the same
-    /// name and interval.
+    /// Returns the configured operations, including the template's unless the resource has one with the same name and interval.
     pub fn operations(self) -> Vec<Operation<'a>> {
         let (mut operations, mut seen) = (Vec::new(), BTreeSet::new());
         for owner in [Some(self.element), self.template()].into_iter().flatten() {
@@ -175,12 +165,11 @@ impl<'a> Resource<'a> {
         operations
     }
 
-    /// The operation of a name and interval.
     pub fn operation(self, name: &str, interval_ms: u64) -> Option<Operation<'a>> {
         self.operations().into_iter().find(|op| op.name() == name && op.interval_ms() == interval_ms)
     }
 
-    /// The timeout of an operation that may not be configured, in milliseconds.
+    /// Returns the timeout of an operation in milliseconds, even if the operation is not configured.
     pub fn operation_timeout_ms(self, name: &str, interval_ms: u64) -> u64 {
         let own = self.operation(name, interval_ms).and_then(|op| op.own_option("timeout", NO_RULES));
         let general = || operation_default(self.cib, "timeout", NO_RULES).and_then(timeout).unwrap_or(20_000);
@@ -189,8 +178,8 @@ impl<'a> Resource<'a> {
     }
 }
 
-/// The least timeout of an operation of Hafen's VM agents that has none of its own, and otherwise 0. The defaults for all resources are too
-/// short for a VM. The agent for libvirt ends a migration by itself when that makes no progress.
+/// Returns the minimum timeout for an operation of Hafen's VM agents that sets none, or 0 for other agents and operations. The
+/// general defaults are too short for a VM. The libvirt agent aborts a migration itself if it makes no progress.
 pub fn vm_timeout_ms(provider: &str, agent: &str, operation: &str) -> u64 {
     let seconds = match (provider, agent, operation) {
         ("hafen", "libvirt", "migrate_to") => 24 * 3600,
@@ -231,12 +220,10 @@ pub struct Operation<'a> {
 }
 
 impl<'a> Operation<'a> {
-    /// The element.
     pub fn element(self) -> Element<'a> {
         self.element
     }
 
-    /// The id.
     pub fn id(self) -> &'a str {
         self.element.id().unwrap_or("")
     }
@@ -256,13 +243,12 @@ impl<'a> Operation<'a> {
         self.option("timeout").and_then(timeout).unwrap_or(20_000)
     }
 
-    /// Whether the operation counts.
     pub fn is_enabled(self) -> bool {
         self.option("enabled").and_then(parse_boolean).unwrap_or(true)
     }
 
-    /// An option: the operation's own attribute, its meta-attribute, that of `op_defaults`, or
-    /// Pacemaker's default.
+    /// Returns an option. Searches the operation's attributes, its meta attributes, `op_defaults`, and Pacemaker's defaults, in
+    /// that order.
     pub fn option(self, name: &str) -> Option<&'a str> {
         self.option_with(name, NO_RULES)
     }
@@ -273,7 +259,7 @@ impl<'a> Operation<'a> {
             .or_else(|| Pairs::of(self.element, "meta_attributes", None, rules).get(name))
     }
 
-    /// The same as [`Operation::option`], with rules judged by the caller.
+    /// Like [`Operation::option`], but `rules` evaluates the rules.
     pub fn option_with(self, name: &str, rules: RuleHolds<'_>) -> Option<&'a str> {
         let set = self.own_option(name, rules).or_else(|| operation_default(self.cib, name, rules));
         set.or_else(|| find(OPERATION_OPTIONS, name)?.default)
@@ -286,7 +272,7 @@ impl<'a> Operation<'a> {
 }
 
 impl Cib {
-    /// The resources at the top of the section, templates left out.
+    /// The top-level resources, without templates.
     pub fn top_resources(&self) -> impl Iterator<Item = Resource<'_>> {
         let elements = self.resources().into_iter().flat_map(|resources| resources.children());
         elements
@@ -294,12 +280,12 @@ impl Cib {
             .filter(|r| r.kind() != ResourceKind::Template)
     }
 
-    /// The resource with an id; templates are found as well.
+    /// Finds a resource or a template by ID.
     pub fn resource(&self, id: &str) -> Option<Resource<'_>> {
         self.document().all_by_id(id).into_iter().find_map(|element| Resource::new(self, element))
     }
 
-    /// All primitives, wherever they are.
+    /// All primitives, including those in groups, clones and bundles.
     pub fn primitives(&self) -> impl Iterator<Item = Resource<'_>> {
         let elements = self.resources().into_iter().flat_map(|resources| resources.descendants());
         elements

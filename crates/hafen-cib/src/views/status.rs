@@ -1,4 +1,4 @@
-//! The status: node states, histories of operations, transient attributes.
+//! Views of the status section: node states, operation histories and transient attributes.
 
 use std::fmt;
 
@@ -12,42 +12,38 @@ use crate::xml::Element;
 pub struct NodeState<'a>(Element<'a>);
 
 impl<'a> NodeState<'a> {
-    /// The state in an element.
     pub fn new(element: Element<'a>) -> NodeState<'a> {
         NodeState(element)
     }
 
-    /// The element.
     pub fn element(self) -> Element<'a> {
         self.0
     }
 
-    /// The node's id.
     pub fn id(self) -> &'a str {
         self.0.id().unwrap_or("")
     }
 
-    /// The node's name.
     pub fn uname(self) -> &'a str {
         self.0.attribute("uname").unwrap_or("")
     }
 
-    /// Whether the node is in the membership: `in_ccm` is true, or the time at which it came.
+    /// Whether the node is a cluster member: `in_ccm` is true, or is the time at which it joined.
     pub fn is_member(self) -> bool {
         self.0.attribute("in_ccm").is_some_and(|value| truth_or_time(value, "true"))
     }
 
-    /// Whether its daemon is in the process group: `crmd` is `online`, or the time at which it came.
+    /// Whether the node's daemon is in the process group: `crmd` is `online`, or is the time at which it joined.
     pub fn is_peer(self) -> bool {
         self.0.attribute("crmd").is_some_and(|value| truth_or_time(value, "online"))
     }
 
-    /// How far it has joined: `down`, `pending`, `banned`, `member`.
+    /// The join state: `down`, `pending`, `banned` or `member`.
     pub fn join(self) -> &'a str {
         self.0.attribute("join").unwrap_or("down")
     }
 
-    /// What it is expected to be: `down` or `member`.
+    /// The expected join state: `down` or `member`.
     pub fn expected(self) -> &'a str {
         self.0.attribute("expected").unwrap_or("down")
     }
@@ -58,12 +54,11 @@ impl<'a> NodeState<'a> {
         Some(Pairs::of(holder, "instance_attributes", None, NO_RULES))
     }
 
-    /// A transient attribute.
     pub fn transient_attribute(self, name: &str) -> Option<&'a str> {
         self.transient_attributes()?.get(name)
     }
 
-    /// The resources that the node's history knows.
+    /// The resources that have a history on this node.
     pub fn resources(self) -> impl Iterator<Item = LrmResource<'a>> {
         let holder = self.0.child("lrm").and_then(|lrm| lrm.child("lrm_resources"));
         holder.into_iter().flat_map(|holder| holder.children_named("lrm_resource")).map(LrmResource)
@@ -87,17 +82,15 @@ fn truth_or_time(value: &str, word: &str) -> bool {
 pub struct LrmResource<'a>(Element<'a>);
 
 impl<'a> LrmResource<'a> {
-    /// The history in an element.
     pub fn new(element: Element<'a>) -> LrmResource<'a> {
         LrmResource(element)
     }
 
-    /// The element.
     pub fn element(self) -> Element<'a> {
         self.0
     }
 
-    /// The resource's id, with the instance for unique clones.
+    /// The resource's ID, with the instance number for unique clones.
     pub fn id(self) -> &'a str {
         self.0.id().unwrap_or("")
     }
@@ -108,7 +101,7 @@ impl<'a> LrmResource<'a> {
         (part("class"), part("provider"), part("type"))
     }
 
-    /// The operations in the order in which they stand.
+    /// The operations in document order.
     pub fn operations(self) -> impl Iterator<Item = LrmOperation<'a>> {
         self.0.children_named("lrm_rsc_op").map(LrmOperation)
     }
@@ -119,17 +112,15 @@ impl<'a> LrmResource<'a> {
 pub struct LrmOperation<'a>(Element<'a>);
 
 impl<'a> LrmOperation<'a> {
-    /// The operation in an element.
     pub fn new(element: Element<'a>) -> LrmOperation<'a> {
         LrmOperation(element)
     }
 
-    /// The element.
     pub fn element(self) -> Element<'a> {
         self.0
     }
 
-    /// The id, such as `vm1_last_0`.
+    /// The ID, such as `vm1_last_0`.
     pub fn id(self) -> &'a str {
         self.0.id().unwrap_or("")
     }
@@ -155,12 +146,12 @@ impl<'a> LrmOperation<'a> {
         self.number("rc-code").unwrap_or(0) as i32
     }
 
-    /// How execution ended: -1 pending, 0 done, 1 cancelled, 2 timeout, 4 error, ...
+    /// The execution status: -1 pending, 0 done, 1 cancelled, 2 timeout, 4 error, ...
     pub fn op_status(self) -> i32 {
         self.number("op-status").unwrap_or(0) as i32
     }
 
-    /// The executor's number of the call; -1 while pending.
+    /// The executor's call ID, or -1 while the operation is pending.
     pub fn call_id(self) -> i32 {
         self.number("call-id").unwrap_or(0) as i32
     }
@@ -185,17 +176,17 @@ impl<'a> LrmOperation<'a> {
         self.0.attribute("op-restart-digest")
     }
 
-    /// What the agent said about a failure.
+    /// The agent's explanation of a failure.
     pub fn exit_reason(self) -> Option<&'a str> {
         self.0.attribute("exit-reason").filter(|reason| !reason.is_empty())
     }
 
-    /// Which action of which transition this was.
+    /// Identifies the action and the transition that this operation belongs to.
     pub fn transition_key(self) -> Option<TransitionKey> {
         TransitionKey::parse(self.0.attribute("transition-key")?)
     }
 
-    /// The key with the result.
+    /// The transition key together with the result.
     pub fn transition_magic(self) -> Option<TransitionMagic> {
         TransitionMagic::parse(self.0.attribute("transition-magic")?)
     }
@@ -214,12 +205,11 @@ pub struct TransitionKey {
     pub transition: u32,
     /// The exit code that counts as success.
     pub target_rc: i32,
-    /// Who made the transition.
+    /// The UUID of the coordinator that created the transition.
     pub uuid: String,
 }
 
 impl TransitionKey {
-    /// Read a key.
     pub fn parse(text: &str) -> Option<TransitionKey> {
         let mut parts = text.splitn(4, ':');
         Some(TransitionKey {
@@ -241,16 +231,14 @@ impl fmt::Display for TransitionKey {
 /// `OP_STATUS:RC;KEY`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TransitionMagic {
-    /// How execution ended.
+    /// The execution status; see [`LrmOperation::op_status`].
     pub op_status: i32,
     /// The agent's exit code.
     pub rc: i32,
-    /// The action's key.
     pub key: TransitionKey,
 }
 
 impl TransitionMagic {
-    /// Read a magic.
     pub fn parse(text: &str) -> Option<TransitionMagic> {
         let (result, key) = text.split_once(';')?;
         let (op_status, rc) = result.split_once(':')?;
@@ -266,7 +254,6 @@ impl fmt::Display for TransitionMagic {
 }
 
 impl Cib {
-    /// The state of a node by its name.
     pub fn node_state(&self, uname: &str) -> Option<NodeState<'_>> {
         self.node_states().map(NodeState).find(|state| state.uname() == uname)
     }

@@ -2,7 +2,7 @@
 
 use super::names::Symbol;
 
-/// No node, no attribute.
+/// The null index for nodes and attributes.
 pub(crate) const NONE: u32 = u32::MAX;
 
 /// A range of the text buffer.
@@ -18,34 +18,32 @@ impl Span {
     }
 }
 
-/// What a node is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// The node above the root element, which also holds comments outside of it. Always slot 0.
+    /// The parent of the root element and of the comments outside it. Always slot 0.
     Document,
-    /// `<?xml ...?>`; its text is what stands between `<?` and `?>`.
+    /// `<?xml ...?>`. Its text is the content between `<?` and `?>`.
     Declaration,
     Element,
     Text,
     CData,
     Comment,
     Instruction,
-    /// A slot waiting to be used again.
+    /// A slot on the free list.
     Free,
 }
 
-/// A node.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Node {
     pub(crate) kind: Kind,
-    /// Whether [`super::document::Document::hashes`] has the subtree's hash. If not, no ancestor's is there.
+    /// Whether [`super::document::Document::hashes`] has the subtree's hash. If not, no ancestor's hash is cached either.
     pub(crate) hashed: bool,
     pub(crate) name: Symbol,
-    /// The text of all kinds but elements.
+    /// The content of any node other than an element.
     pub(crate) text: Span,
     /// The first attribute of an element.
     pub(crate) attributes: u32,
-    /// The line of the source; 0 for nodes made by edits.
+    /// The source line, or 0 for a node created by an edit.
     pub(crate) line: u32,
     pub(crate) parent: u32,
     pub(crate) previous: u32,
@@ -72,7 +70,7 @@ impl Node {
     }
 }
 
-/// An attribute, a link of its element's chain.
+/// An attribute, as a link in its element's chain.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Attribute {
     pub(crate) name: Symbol,

@@ -8,7 +8,7 @@ use super::chars;
 use super::document::Document;
 use super::names::Symbol;
 
-/// Text that edits left behind is dropped from this size on, once it outweighs the text in use.
+/// The buffer is compacted when its dead text exceeds both this size and the text in use.
 const DEAD_TEXT_MINIMUM_BYTES: usize = 64 << 10;
 
 impl Document {
@@ -25,7 +25,7 @@ impl Document {
         None
     }
 
-    /// Add an attribute after `last` (or as the first, if that is `NONE`) and give its link.
+    /// Adds an attribute after `last`, or as the first if that is `NONE`. Returns its link.
     pub(super) fn push_attribute(&mut self, node: u32, last: u32, name: Symbol, value: Span) -> u32 {
         let attribute = Attribute { name, value, next: NONE };
         let link = self.free_attribute;
@@ -45,7 +45,7 @@ impl Document {
         link
     }
 
-    /// Give a new element its attributes. Answers the last link.
+    /// Adds the attributes of a new element. Returns the last link.
     pub(super) fn push_attributes<'v>(
         &mut self,
         node: u32,
@@ -66,7 +66,7 @@ impl Document {
         last
     }
 
-    /// Put all values of an element anew into the buffer, as [`Document::store`] does.
+    /// Stores all attribute values of an element again through [`Document::store`], which sanitizes them.
     fn store_attributes_again(&mut self, node: u32) {
         let mut link = self.node(node).attributes;
         while link != NONE {
@@ -89,7 +89,7 @@ impl Document {
         last
     }
 
-    /// Take an attribute out of the chain.
+    /// Removes an attribute from the chain, and frees its link.
     pub(super) fn unlink_attribute(&mut self, node: u32, link: u32) {
         let next = self.attributes[link as usize].next;
         let mut before = self.node(node).attributes;
@@ -106,7 +106,7 @@ impl Document {
         self.free_attribute = link;
     }
 
-    /// Give back the whole chain of an element.
+    /// Frees all attributes of an element.
     pub(super) fn free_attributes(&mut self, node: u32) {
         let mut link = self.node(node).attributes;
         while link != NONE {
@@ -119,7 +119,7 @@ impl Document {
         self.nodes[node as usize].attributes = NONE;
     }
 
-    /// Put text into the buffer; characters that XML does not allow become U+FFFD.
+    /// Appends text to the buffer. Characters that XML does not allow become U+FFFD.
     pub(super) fn store(&mut self, text: &str) -> Span {
         let text = chars::sanitized(text);
         self.compact_if_worthwhile();
@@ -128,11 +128,11 @@ impl Document {
         self.stored_from(start)
     }
 
-    /// As [`Document::store`], for text that is written here.
+    /// Like [`Document::store`], but formats the text directly into the buffer.
     pub(super) fn store_written(&mut self, text: fmt::Arguments<'_>) -> Span {
         self.compact_if_worthwhile();
         let start = self.text.len();
-        // Writing to a string does not fail, unless what is written says so: then it ends there.
+        // This fails only if a formatted value returns an error. The text then ends at that point.
         let _ = self.text.write_fmt(text);
         let sanitized = match chars::sanitized(&self.text[start..]) {
             Cow::Borrowed(_) => None,
@@ -150,7 +150,8 @@ impl Document {
         Span::new(start, self.text.len())
     }
 
-    /// Replace the text of a span: in place if it fits, else at the end of the buffer.
+    /// Returns a span for `text` that replaces `span`: the same span if the text is unchanged, or else a new one at the end of
+    /// the buffer.
     pub(super) fn restore(&mut self, span: Span, text: &str) -> Span {
         if self.span(span) == text {
             return span;
@@ -165,7 +166,7 @@ impl Document {
         }
     }
 
-    /// Copy all the text in use into a new buffer.
+    /// Copies all text in use into a new buffer.
     fn compact(&mut self) {
         let old = std::mem::take(&mut self.text);
         let mut text = String::with_capacity(old.len() - self.dead_text.min(old.len()));

@@ -1,4 +1,4 @@
-//! Writing new elements, attribute after attribute.
+//! A builder for new elements, which appends attributes one by one.
 
 use std::fmt;
 
@@ -7,9 +7,9 @@ use super::arena::{NONE, Span};
 use super::document::Document;
 use super::names::Symbol;
 
-/// An element that was just made, and is given its attributes in their order.
+/// A builder that appends attributes to a new element.
 ///
-/// As [`Document::set_attribute`], without looking for what the element has already: each name must be given once.
+/// Unlike [`Document::set_attribute`], it does not check for an existing attribute, so each name must be given only once.
 #[derive(Debug)]
 pub struct NewElement<'d> {
     document: &'d mut Document,
@@ -17,7 +17,7 @@ pub struct NewElement<'d> {
     last: u32,
 }
 
-/// What many new elements of one document have alike: the tag and the first attributes, their names looked up once.
+/// The interned tag and leading attribute names that many new elements of one document share.
 #[derive(Debug, Clone, Copy)]
 pub struct Shape<const N: usize> {
     name: Symbol,
@@ -25,13 +25,13 @@ pub struct Shape<const N: usize> {
 }
 
 impl Document {
-    /// A shape for new elements of this document. Panics if one of the names is not a name.
+    /// Creates a shape for new elements of this document. Panics if a name is not a valid XML name.
     pub fn shape<const N: usize>(&mut self, name: &str, attributes: [&str; N]) -> Shape<N> {
         let name = self.element_name(name);
         Shape { name, attributes: attributes.map(|attribute| self.attribute_name(attribute)) }
     }
 
-    /// Add an element of a shape as the last child, with the values of the shape's attributes.
+    /// Appends an element of a shape, with the values for the shape's attributes.
     pub fn append_shaped<const N: usize>(
         &mut self,
         parent: NodeId,
@@ -46,7 +46,7 @@ impl Document {
         NewElement { document: self, node, last }
     }
 
-    /// Add an element as the last child, to be given its attributes. Panics if `name` is not a name.
+    /// Appends an element, and returns a builder for its attributes. Panics if `name` is not a valid XML name.
     pub fn append_new(&mut self, parent: NodeId, name: &str) -> NewElement<'_> {
         let node = self.append_element(parent, name).0;
         NewElement { document: self, node, last: NONE }
@@ -54,12 +54,12 @@ impl Document {
 }
 
 impl NewElement<'_> {
-    /// The element's id in the document's arena.
+    /// The element's index in the document's arena.
     pub fn node(&self) -> NodeId {
         NodeId(self.node)
     }
 
-    /// Add an attribute. Panics if `name` is not a name.
+    /// Adds an attribute. Panics if `name` is not a valid XML name.
     #[inline]
     pub fn with(self, name: &str, value: &str) -> Self {
         let symbol = self.document.attribute_name(name);
@@ -71,7 +71,7 @@ impl NewElement<'_> {
         self.push(name, is_id, value)
     }
 
-    /// Add an attribute whose value is written here, such as `format_args!("{number}")`. Panics if `name` is not a name.
+    /// Adds an attribute with a formatted value, such as `format_args!("{number}")`. Panics if `name` is not a valid XML name.
     pub fn with_written(self, name: &str, value: fmt::Arguments<'_>) -> Self {
         let symbol = self.document.attribute_name(name);
         let value = self.document.store_written(value);

@@ -1,4 +1,4 @@
-//! Which characters XML allows, and where.
+//! The characters that XML allows in documents and in names.
 
 /// Whether XML 1.0 allows the character in a document.
 pub(super) fn is_allowed(c: char) -> bool {
@@ -28,7 +28,7 @@ pub(super) fn is_blank(byte: u8) -> bool {
     matches!(byte, b' ' | b'\t' | b'\n' | b'\r')
 }
 
-/// The text with every character that XML does not allow replaced by U+FFFD.
+/// Replaces every character that XML does not allow with U+FFFD.
 pub(super) fn sanitized(text: &str) -> std::borrow::Cow<'_, str> {
     if first_forbidden(text).is_none() {
         return text.into();
@@ -36,11 +36,11 @@ pub(super) fn sanitized(text: &str) -> std::borrow::Cow<'_, str> {
     text.chars().map(|c| if is_allowed(c) { c } else { '\u{FFFD}' }).collect::<String>().into()
 }
 
-/// Whether a text is nothing but printable ASCII, looked at in words of eight bytes.
+/// Whether a text is only printable ASCII. Checks eight bytes at a time.
 fn is_plain(bytes: &[u8]) -> bool {
     const LOWEST: u64 = u64::from_le_bytes([b' '; 8]);
     const HIGH_BITS: u64 = u64::from_le_bytes([0x80; 8]);
-    // A byte below a blank borrows; its neighbours may then count too, which costs no more than a closer look.
+    // A byte below 0x20 borrows in the subtraction, which may flag its neighbours too. That only sends the text to the slow path.
     let odd = |word: &[u8; 8]| {
         let word = u64::from_le_bytes(*word);
         (word | word.wrapping_sub(LOWEST)) & HIGH_BITS
@@ -61,7 +61,7 @@ pub(super) fn first_forbidden(source: &str) -> Option<(usize, u32)> {
     let control = |byte: u8| byte < 0x20 && !matches!(byte, b'\t' | b'\n' | b'\r');
     let mut start = 0;
     for chunk in bytes.chunks(4096) {
-        // No early exit inside a chunk, so that this becomes vector code.
+        // No early exit inside a chunk, so that the compiler can vectorize the loop.
         if chunk.iter().fold(false, |found, byte| found | control(*byte)) {
             let offset = start + chunk.iter().position(|byte| control(*byte))?;
             return Some((offset, u32::from(bytes[offset])));

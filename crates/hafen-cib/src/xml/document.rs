@@ -18,11 +18,11 @@ pub struct Document {
     pub(super) attributes: Vec<Attribute>,
     pub(super) free_attribute: u32,
     pub(super) text: String,
-    /// Bytes of `text` that edits have left behind.
+    /// Number of bytes in `text` that edits have left unused.
     pub(super) dead_text: usize,
-    /// Shared with copies of the document until one of them has a new name.
+    /// Shared with clones of the document until one of them adds a name.
     pub(super) names: Arc<Names>,
-    /// Shared with copies of the document until an id changes in one of them.
+    /// Shared with clones of the document until an ID changes in one of them.
     pub(super) ids: Arc<IdIndex>,
     pub(super) root: u32,
     /// The hashes of subtrees, by slot; see [`Node::hashed`].
@@ -30,7 +30,7 @@ pub struct Document {
 }
 
 impl Document {
-    /// A document with an empty root element. Panics if `root_name` is not a name ([`super::is_name`]).
+    /// Creates a document with an empty root element. Panics if `root_name` is not a valid XML name ([`super::is_name`]).
     pub fn new(root_name: &str) -> Document {
         let mut document = Document::empty();
         document.root = document.new_element(root_name);
@@ -38,40 +38,39 @@ impl Document {
         document
     }
 
-    /// Parse a source within [`Limits::DEFAULT`].
+    /// Parses a source within [`Limits::DEFAULT`].
     pub fn parse(source: &str) -> Result<Document, ParseError> {
         Document::parse_within(source, &Limits::DEFAULT)
     }
 
-    /// Parse a source within given limits.
+    /// Parses a source within the given limits.
     pub fn parse_within(source: &str, limits: &Limits) -> Result<Document, ParseError> {
         parse::parse(source, limits)
     }
 
-    /// Parse bytes, which must be UTF-8, within [`Limits::DEFAULT`].
+    /// Parses UTF-8 bytes within [`Limits::DEFAULT`].
     pub fn parse_bytes(source: &[u8]) -> Result<Document, ParseError> {
         Document::parse_bytes_within(source, &Limits::DEFAULT)
     }
 
-    /// Parse bytes, which must be UTF-8, within given limits.
+    /// Parses UTF-8 bytes within the given limits.
     pub fn parse_bytes_within(source: &[u8], limits: &Limits) -> Result<Document, ParseError> {
         parse::parse_bytes(source, limits)
     }
 
-    /// The root element.
     pub fn root(&self) -> Element<'_> {
         Element::new(self, self.root)
     }
 
-    /// The element with a node id. Panics if that node was removed.
+    /// Returns the element of a node. Panics if that node was removed.
     pub fn element(&self, node: NodeId) -> Element<'_> {
         Element::new(self, node.0)
     }
 
-    /// The element with an `id` attribute; the first in document order if there are several.
+    /// Finds the element with this `id` attribute, or the first in document order if there are several.
     ///
-    /// Elements below `/cib/status` are not found: there the same id stands once for each host. Nor
-    /// are `resource_ref`, `obj_ref` and `role`, whose `id` names another element.
+    /// Elements below `/cib/status` are not indexed, because an ID occurs there once per host. Neither are `resource_ref`,
+    /// `obj_ref` and `role`, whose `id` refers to another element.
     pub fn by_id(&self, id: &str) -> Option<Element<'_>> {
         let node = match self.ids.get(id) {
             [] => return None,
@@ -81,7 +80,7 @@ impl Document {
         Some(Element::new(self, node))
     }
 
-    /// All elements with an `id` attribute of that value outside of `/cib/status`, in document order.
+    /// Returns all elements with this `id` outside `/cib/status`, in document order.
     pub fn all_by_id(&self, id: &str) -> Vec<Element<'_>> {
         let mut nodes = self.ids.get(id).to_vec();
         if nodes.len() > 1 {
@@ -90,7 +89,7 @@ impl Document {
         nodes.into_iter().map(|node| Element::new(self, node)).collect()
     }
 
-    /// Whether an id stands more than once outside of `/cib/status`.
+    /// Whether any ID occurs more than once outside `/cib/status`.
     pub(crate) fn has_shared_ids(&self) -> bool {
         self.ids.has_shared()
     }
@@ -111,7 +110,7 @@ impl Document {
         }
     }
 
-    /// The symbol of a name, added if it is new. The caller has checked that it is a name.
+    /// Interns a name. The caller has checked that it is a valid XML name.
     pub(super) fn intern(&mut self, name: &str) -> Symbol {
         match self.names.find(name) {
             Some(symbol) => symbol,
@@ -119,14 +118,14 @@ impl Document {
         }
     }
 
-    /// Makes room for so many more elements, with so many attributes and bytes of text each.
+    /// Reserves capacity for `elements` more elements, each with `attributes` attributes and `text_bytes` bytes of text.
     pub fn reserve(&mut self, elements: usize, attributes: usize, text_bytes: usize) {
         self.nodes.reserve(elements);
         self.attributes.reserve(elements * attributes);
         self.text.reserve(elements * text_bytes);
     }
 
-    /// How many slots there are for nodes: all ids of nodes are below.
+    /// Returns the number of node slots. Every node ID is less than this.
     pub(crate) fn slots(&self) -> usize {
         self.nodes.len()
     }
@@ -139,7 +138,7 @@ impl Document {
         &self.text[span.start as usize..(span.start + span.length) as usize]
     }
 
-    /// The positions of a node and its ancestors, outermost first: its place in document order.
+    /// Returns the positions of a node and its ancestors, outermost first. This is a sort key for document order.
     fn path(&self, mut node: u32) -> Vec<usize> {
         let mut path = Vec::new();
         while self.node(node).parent != NONE {
@@ -150,7 +149,7 @@ impl Document {
         path
     }
 
-    /// How many siblings of any kind stand before a node.
+    /// Returns the number of preceding siblings of any kind.
     pub(crate) fn position(&self, node: u32) -> usize {
         let mut position = 0;
         let mut previous = self.node(node).previous;

@@ -11,10 +11,10 @@ use super::ids::is_id_reference;
 use super::names::Symbol;
 
 impl Document {
-    /// Set an attribute: in its place if it exists, else as the last.
+    /// Sets an attribute. An existing one keeps its position, and a new one is appended.
     ///
-    /// Characters that XML does not allow are replaced by U+FFFD. Panics if `name` is not a name
-    /// ([`super::is_name`]) or the node is not an element.
+    /// Characters that XML does not allow are replaced by U+FFFD. Panics if `name` is not a valid XML name ([`super::is_name`]),
+    /// or if the node is not an element.
     pub fn set_attribute(&mut self, node: NodeId, name: &str, value: &str) {
         self.assert_element(node.0);
         let symbol = self.attribute_name(name);
@@ -39,7 +39,7 @@ impl Document {
         }
     }
 
-    /// The symbol of an attribute's name. Panics if it is not a name.
+    /// Interns an attribute name. Panics if it is not a valid XML name.
     #[inline]
     pub(super) fn attribute_name(&mut self, name: &str) -> Symbol {
         match self.names.find(name) {
@@ -53,7 +53,7 @@ impl Document {
         self.intern(name)
     }
 
-    /// Remove an attribute; `false` if the element has none of that name.
+    /// Removes an attribute. Returns whether it existed.
     pub fn remove_attribute(&mut self, node: NodeId, name: &str) -> bool {
         self.assert_element(node.0);
         let Some(link) = self.names.find(name).and_then(|symbol| self.find_attribute(node.0, symbol)) else {
@@ -67,12 +67,12 @@ impl Document {
         true
     }
 
-    /// Add an empty element as the last child. Panics if `name` is not a name.
+    /// Appends an empty child element. Panics if `name` is not a valid XML name.
     pub fn append_element(&mut self, parent: NodeId, name: &str) -> NodeId {
         self.insert_element(parent, usize::MAX, name)
     }
 
-    /// As [`Document::append_element`], with a name of the document's.
+    /// Like [`Document::append_element`], with an interned name.
     pub(super) fn append_named(&mut self, parent: NodeId, name: Symbol) -> NodeId {
         self.assert_element(parent.0);
         let node = self.new_node(Node { name, ..Node::new(Kind::Element, 0) });
@@ -80,8 +80,8 @@ impl Document {
         NodeId(node)
     }
 
-    /// Add an empty element as a child, `position` nodes of any kind from the start (at the end, if
-    /// there are fewer). Panics if `name` is not a name.
+    /// Inserts an empty child element after `position` nodes of any kind, or at the end if there are fewer. Panics if `name` is
+    /// not a valid XML name.
     pub fn insert_element(&mut self, parent: NodeId, position: usize, name: &str) -> NodeId {
         self.assert_element(parent.0);
         let node = self.new_element(name);
@@ -90,7 +90,7 @@ impl Document {
         NodeId(node)
     }
 
-    /// Add an empty element in front of one that has a parent. Panics if `name` is not a name.
+    /// Inserts an empty element before `sibling`. Panics if `sibling` is the root, or if `name` is not a valid XML name.
     pub fn insert_element_before(&mut self, sibling: NodeId, name: &str) -> NodeId {
         self.assert_element(sibling.0);
         let parent = self.node(sibling.0).parent;
@@ -100,12 +100,12 @@ impl Document {
         NodeId(node)
     }
 
-    /// Add a copy of an element, with all below it, as the last child.
+    /// Appends a deep copy of an element as the last child.
     pub fn append_copy(&mut self, parent: NodeId, element: Element<'_>) -> NodeId {
         self.insert_copy(parent, usize::MAX, element)
     }
 
-    /// Add a copy of an element of any document, with all below it, as a child at a position.
+    /// Inserts a deep copy of an element of any document as a child at a position.
     pub fn insert_copy(&mut self, parent: NodeId, position: usize, element: Element<'_>) -> NodeId {
         self.assert_element(parent.0);
         let copy = self.copy_detached(element.document, element.node);
@@ -114,12 +114,12 @@ impl Document {
         NodeId(copy)
     }
 
-    /// A copy of a node of another document, with all below it, not linked anywhere.
+    /// Returns a detached deep copy of a node of another document.
     pub(crate) fn copy_detached(&mut self, source: &Document, top: u32) -> u32 {
         let copy = self.copy_node(source, top);
         let mut into = copy;
         let mut from = top;
-        // Walk the source in document order; `into` follows as the copy of `from`.
+        // Walk the source in document order. `into` is always the copy of `from`.
         while let Some(next) = source.following(from, top) {
             let mut walk = from;
             while source.node(next).parent != walk {
@@ -133,13 +133,13 @@ impl Document {
         copy
     }
 
-    /// Add a copy of a node of any kind, with all below it, as the last child.
+    /// Appends a deep copy of a node of any kind as the last child.
     pub(crate) fn append_node_copy(&mut self, parent: NodeId, source: &Document, node: u32) {
         let copy = self.copy_detached(source, node);
         self.attach(copy, parent.0, NONE);
     }
 
-    /// Put a copy of an element in the root's place.
+    /// Replaces the root with a copy of an element.
     pub fn replace_root(&mut self, element: Element<'_>) {
         let old = self.root;
         let copy = self.copy_detached(element.document, element.node);
@@ -150,7 +150,7 @@ impl Document {
         self.index_subtree(copy);
     }
 
-    /// Add a copy of one of this document's own elements as a child at a position.
+    /// Inserts a copy of one of this document's own elements as a child at a position.
     pub fn duplicate(&mut self, parent: NodeId, position: usize, node: NodeId) -> NodeId {
         let mut holder = Document::new("copy");
         let top = NodeId(holder.root);
@@ -158,13 +158,13 @@ impl Document {
         self.insert_copy(parent, position, holder.element(copy))
     }
 
-    /// Remove an element with all below it. Panics for the root.
+    /// Removes an element and its subtree. Panics for the root.
     pub fn remove(&mut self, node: NodeId) {
         self.assert_element(node.0);
         self.remove_node(node.0);
     }
 
-    /// Remove everything inside an element; its attributes stay.
+    /// Removes all children of an element, and keeps its attributes.
     pub fn clear(&mut self, node: NodeId) {
         self.assert_element(node.0);
         while self.node(node.0).first_child != NONE {
@@ -172,8 +172,8 @@ impl Document {
         }
     }
 
-    /// Move an element below `parent`, to a position counted without the element itself.
-    /// Panics if `parent` is the element or lies below it.
+    /// Moves an element below `parent`, to a position counted without the element itself. Panics if `parent` is the element or
+    /// one of its descendants.
     pub fn move_to(&mut self, node: NodeId, parent: NodeId, position: usize) {
         self.assert_element(node.0);
         self.assert_element(parent.0);
@@ -189,7 +189,7 @@ impl Document {
         self.attach(node.0, parent.0, before);
     }
 
-    /// Take a node with all below it out of the tree, without freeing it; gives its old parent.
+    /// Detaches a subtree without freeing it. Returns its old parent.
     pub(crate) fn detach(&mut self, node: u32) -> u32 {
         self.unindex_subtree(node);
         let parent = self.node(node).parent;
@@ -197,15 +197,15 @@ impl Document {
         parent
     }
 
-    /// Put a detached node in front of `before` (at the end, if that is `NONE`).
+    /// Attaches a detached node before `before`, or at the end if that is `NONE`.
     pub(crate) fn attach(&mut self, node: u32, parent: u32, before: u32) {
         self.link(node, parent, before);
         self.index_subtree(node);
     }
 
-    /// Free a detached node with all below it.
+    /// Frees a detached subtree.
     pub(crate) fn discard(&mut self, node: u32) {
-        // From the bottom, so that every slot is left only after those below it.
+        // Free bottom-up, so that a slot is freed only after its descendants.
         let mut current = node;
         loop {
             while self.node(current).first_child != NONE {
@@ -225,7 +225,7 @@ impl Document {
         }
     }
 
-    /// Make one text of neighbouring ones, as a reader of the written document would.
+    /// Joins adjacent text nodes, as a parser of the serialized document would.
     pub(crate) fn join_texts(&mut self, parent: u32) {
         let mut node = self.node(parent).first_child;
         while node != NONE {
@@ -235,7 +235,7 @@ impl Document {
         }
     }
 
-    /// Make one text of a node and the next, if both are texts.
+    /// Joins a node with the next one if both are text. Returns whether it did.
     fn join_next(&mut self, node: u32) -> bool {
         let next = if node == NONE { NONE } else { self.node(node).next };
         if next == NONE || self.node(node).kind != Kind::Text || self.node(next).kind != Kind::Text {
@@ -250,7 +250,7 @@ impl Document {
         true
     }
 
-    /// Forget the hashes of a node and all above it.
+    /// Invalidates the cached hashes of a node and its ancestors.
     pub(super) fn touch(&mut self, mut node: u32) {
         while node != NONE && self.node(node).hashed {
             self.nodes[node as usize].hashed = false;
@@ -258,7 +258,7 @@ impl Document {
         }
     }
 
-    /// Replace everything inside an element by a text; an empty text leaves the element empty.
+    /// Replaces an element's children with a text. An empty text leaves the element empty.
     pub fn set_text(&mut self, node: NodeId, text: &str) {
         self.clear(node);
         if !text.is_empty() {
@@ -266,13 +266,13 @@ impl Document {
         }
     }
 
-    /// Add a comment as the last child; `--` inside of it becomes `- -`.
+    /// Appends a comment. `--` in it becomes `- -`.
     pub fn append_comment(&mut self, parent: NodeId, text: &str) {
         self.assert_element(parent.0);
         self.insert_leaf(parent.0, NONE, Kind::Comment, &apart(text));
     }
 
-    /// Put comments before everything else in an element, in place of those directly inside of it.
+    /// Replaces an element's direct comments with these, which become its first children.
     pub fn set_comments(&mut self, node: NodeId, comments: &[String]) {
         self.assert_element(node.0);
         let old: Vec<u32> = self.child_comments(node.0).collect();
@@ -309,7 +309,7 @@ impl Document {
         self.new_node(Node { name, ..Node::new(Kind::Element, 0) })
     }
 
-    /// The symbol of an element's name. Panics if it is not a name.
+    /// Interns an element name. Panics if it is not a valid XML name.
     pub(super) fn element_name(&mut self, name: &str) -> Symbol {
         match self.names.find(name) {
             Some(symbol) => symbol,
@@ -320,7 +320,7 @@ impl Document {
         }
     }
 
-    /// A copy of one node without its children, not linked anywhere.
+    /// Returns a detached copy of one node without its children.
     pub(crate) fn copy_node(&mut self, source: &Document, node: u32) -> u32 {
         let original = source.node(node);
         if original.kind != Kind::Element {
@@ -338,7 +338,7 @@ impl Document {
         copy
     }
 
-    /// The child before which something goes that is to stand at a position.
+    /// Returns the child at a position, or `NONE` if there are fewer children.
     pub(crate) fn nth_child(&self, parent: u32, position: usize) -> u32 {
         let mut child = if position == usize::MAX { NONE } else { self.node(parent).first_child };
         let mut left = position;
@@ -349,7 +349,7 @@ impl Document {
         child
     }
 
-    /// Put a node below `parent`, in front of `before` (at the end, if that is `NONE`).
+    /// Links a node below `parent`, before `before` or at the end if that is `NONE`.
     pub(super) fn link(&mut self, node: u32, parent: u32, before: u32) {
         self.touch(parent);
         let previous = if before == NONE { self.node(parent).last_child } else { self.node(before).previous };
@@ -395,7 +395,7 @@ impl Document {
         self.free_node = node;
     }
 
-    /// Whether the id index covers a node: everything but what is below `/cib/status`.
+    /// Whether the ID index covers a node. It covers all attached nodes outside `/cib/status`.
     pub(super) fn is_indexed(&self, mut node: u32) -> bool {
         if node == self.root {
             return true;
@@ -432,7 +432,7 @@ impl Document {
         }
     }
 
-    /// Where the text of an element's own id stands in the buffer.
+    /// Returns the buffer range of an element's ID, unless that `id` refers to another element.
     fn own_id(&self, node: u32) -> Option<std::ops::Range<usize>> {
         let link = self.find_attribute(node, self.names.find("id")?)?;
         if is_id_reference(self.names.text(self.node(node).name)) {
@@ -462,7 +462,7 @@ impl Document {
     }
 }
 
-/// A text as a comment can have it: without two dashes in a row, or one at its end.
+/// Makes a text valid in a comment, which must not contain `--` or end with `-`.
 fn apart(text: &str) -> String {
     let mut text = text.replace("--", "- -").replace("--", "- -");
     if text.ends_with('-') {

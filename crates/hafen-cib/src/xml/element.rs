@@ -20,12 +20,11 @@ impl<'a> Element<'a> {
         Element { document, node }
     }
 
-    /// The element's id in the document's arena.
+    /// The element's index in the document's arena.
     pub fn node(self) -> NodeId {
         NodeId(self.node)
     }
 
-    /// The document that the element belongs to.
     pub fn document(self) -> &'a Document {
         self.document
     }
@@ -35,12 +34,11 @@ impl<'a> Element<'a> {
         self.document.names.text(self.document.node(self.node).name)
     }
 
-    /// The line of the source where the element starts; 0 if an edit made it.
+    /// The source line on which the element starts, or 0 if an edit created it.
     pub fn line(self) -> u32 {
         self.document.node(self.node).line
     }
 
-    /// The value of an attribute.
     #[inline]
     pub fn attribute(self, name: &str) -> Option<&'a str> {
         self.attribute_of(self.document.names.find(name)?)
@@ -58,7 +56,6 @@ impl<'a> Element<'a> {
         None
     }
 
-    /// The value of the attribute `id`.
     pub fn id(self) -> Option<&'a str> {
         self.attribute("id")
     }
@@ -73,7 +70,7 @@ impl<'a> Element<'a> {
         Children { document: self.document, node: self.document.node(self.node).first_child }
     }
 
-    /// The path that names the element, for people: each step with its id, if it has one.
+    /// Returns the element's path for messages, with the ID of each step that has one.
     #[must_use]
     pub fn place(self) -> String {
         let mut steps: Vec<String> = std::iter::successors(Some(self), |element| element.parent())
@@ -86,13 +83,13 @@ impl<'a> Element<'a> {
         steps.concat()
     }
 
-    /// The first child element of a name.
+    /// The first child element with this name.
     #[inline]
     pub fn child(self, name: &str) -> Option<Element<'a>> {
         self.children_named(name).next()
     }
 
-    /// The child elements of a name.
+    /// The child elements with this name.
     #[inline]
     pub fn children_named(self, name: &str) -> impl Iterator<Item = Element<'a>> + use<'a> {
         let document = self.document;
@@ -107,13 +104,13 @@ impl<'a> Element<'a> {
             .then(|| Element::new(self.document, parent))
     }
 
-    /// The elements below this one, in document order, without itself.
+    /// The descendant elements in document order, excluding this one.
     pub fn descendants(self) -> Descendants<'a> {
         Descendants { document: self.document, top: self.node, node: self.node }
     }
 
-    /// How many siblings of any kind (elements, comments, texts) stand before the element: the
-    /// position that [`Document::insert_element`] takes.
+    /// The number of preceding siblings of any kind (elements, comments, text). This is the position that
+    /// [`Document::insert_element`] takes.
     pub fn position(self) -> usize {
         self.document.position(self.node)
     }
@@ -133,7 +130,7 @@ impl<'a> Element<'a> {
             .map(move |node| document.span(node.text))
     }
 
-    /// The text directly inside the element, pieces joined; empty if there is none.
+    /// The concatenated text directly inside the element. Empty if there is none.
     pub fn text(self) -> Cow<'a, str> {
         let mut text = Cow::Borrowed("");
         let mut child = self.document.node(self.node).first_child;
@@ -149,7 +146,7 @@ impl<'a> Element<'a> {
 }
 
 impl Document {
-    /// The node of a slot as an element; nothing where it is of another kind.
+    /// Returns the element in a slot, or `None` if the node is of another kind.
     pub(crate) fn as_element(&self, node: u32) -> Option<Element<'_>> {
         (self.node(node).kind == Kind::Element).then(|| Element::new(self, node))
     }

@@ -1,4 +1,4 @@
-//! What can be wrong with a source, and where.
+//! XML parse errors, with their positions.
 
 /// An error in an XML source.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -8,11 +8,10 @@ pub struct ParseError {
     pub line: u32,
     /// Column in characters, from 1.
     pub column: u32,
-    /// What is wrong.
     pub kind: ParseErrorKind,
 }
 
-/// What is wrong with an XML source.
+/// The kind of an XML parse error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ParseErrorKind {
@@ -28,7 +27,7 @@ pub enum ParseErrorKind {
     /// The markup is malformed.
     #[error("{0}")]
     Syntax(String),
-    /// Not a name of an element or attribute.
+    /// An invalid name of an element or attribute.
     #[error("`{0}` is not a name")]
     BadName(String),
     /// An end tag that does not match the open element.
@@ -45,10 +44,10 @@ pub enum ParseErrorKind {
     /// An attribute appears twice in one element.
     #[error("the attribute `{0}` appears twice in this element")]
     DuplicateAttribute(String),
-    /// A document type definition; these are refused.
+    /// A document type definition, which the parser rejects.
     #[error("a document type definition (`<!DOCTYPE`) is not accepted")]
     Doctype,
-    /// A reference to an entity other than the five of XML.
+    /// A reference to an entity other than the five predefined ones.
     #[error("the entity `&{0};` is not accepted: only &lt; &gt; &amp; &quot; &apos; and &#N; are")]
     Entity(String),
     /// A character reference that names no allowed character.
@@ -57,25 +56,15 @@ pub enum ParseErrorKind {
     /// There is no root element.
     #[error("there is no element")]
     Empty,
-    /// Something other than comments follows or precedes the root element.
+    /// Content other than comments precedes or follows the root element.
     #[error("there is something outside of the root element")]
     OutsideRoot,
     /// A limit of [`super::Limits`] is exceeded.
     #[error("the limit `{limit}` is {maximum}, and the source exceeds it")]
-    Limit {
-        /// The limit's name.
-        limit: &'static str,
-        /// Its value.
-        maximum: usize,
-    },
+    Limit { limit: &'static str, maximum: usize },
     /// The root element is not the one expected here.
     #[error("the root element is `<{found}>`, expected `<{expected}>`")]
-    Root {
-        /// The expected name.
-        expected: &'static str,
-        /// The name found.
-        found: String,
-    },
+    Root { expected: &'static str, found: String },
 }
 
 impl ParseError {
@@ -84,7 +73,7 @@ impl ParseError {
         let before = &source[..offset.min(source.len())];
         let line = memchr::memchr_iter(b'\n', before).count() as u32 + 1;
         let start = memchr::memrchr(b'\n', before).map_or(0, |newline| newline + 1);
-        // Count the bytes that start a character, which also works in front of broken UTF-8.
+        // Count the bytes that start a character. This also works for invalid UTF-8.
         let column = before[start..].iter().filter(|byte| (**byte & 0xC0) != 0x80).count() as u32 + 1;
         ParseError { line, column, kind }
     }

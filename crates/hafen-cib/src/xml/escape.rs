@@ -1,6 +1,6 @@
-//! Text between markup that is made by hand: XML and HTML alike. Documents are written by `write.rs`, in Pacemaker's own spelling.
+//! Escapes text for hand-built XML and HTML. Whole documents are serialized by `write.rs`, with Pacemaker's escapes.
 
-/// Text for an element's content.
+/// Escapes text for an element's content.
 #[must_use]
 pub fn escaped_content(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
@@ -8,7 +8,7 @@ pub fn escaped_content(text: &str) -> String {
     escaped
 }
 
-/// Text for an attribute's value.
+/// Escapes text for an attribute value.
 #[must_use]
 pub fn escaped_value(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
@@ -16,7 +16,7 @@ pub fn escaped_value(text: &str) -> String {
     escaped
 }
 
-/// Writes a text as an attribute's value.
+/// Appends text to `output`, escaped for an attribute value.
 pub fn push_escaped_value(output: &mut String, text: &str) {
     push(output, text, true);
 }
@@ -36,7 +36,7 @@ fn push(output: &mut String, text: &str, is_value: bool) {
     });
 }
 
-/// Marks and control characters: nearly all of a text is neither, and is passed over quickly.
+/// Lookup table of markup and control characters, so that all other bytes are skipped quickly.
 const MAY_BE_REPLACED: [bool; 256] = {
     let mut marks = [false; 256];
     let mut byte = 0;
@@ -47,7 +47,7 @@ const MAY_BE_REPLACED: [bool; 256] = {
     marks
 };
 
-/// Writes a text with something else in the place of some of its marks and control characters.
+/// Appends text to `output`, and replaces the markup and control characters for which `replacement` returns a string.
 pub(super) fn push_replaced(
     output: &mut String,
     text: &str,

@@ -1,4 +1,4 @@
-//! Hashes of subtrees, kept from one question to the next.
+//! Cached hashes of subtrees.
 
 use md5::{Digest, Md5};
 
@@ -10,12 +10,12 @@ use super::element::Element;
 pub(crate) type Hash = [u8; 16];
 
 impl Document {
-    /// Compute the hashes of all subtrees that changed, so that later questions are cheap.
+    /// Hashes all changed subtrees and caches the results, so that later lookups are cheap.
     pub fn refresh_hashes(&mut self) {
         self.hashes.resize(self.nodes.len(), [0; 16]);
         let mut input = Vec::new();
         let mut node = self.root;
-        // Down into what is not hashed, then hash on the way up.
+        // Descend into unhashed nodes, then hash on the way up.
         loop {
             let mut child = self.first_unhashed(self.node(node).first_child);
             while child != NONE {
@@ -49,13 +49,13 @@ impl Document {
         from
     }
 
-    /// The hash of a subtree; what is not kept is computed.
+    /// Returns the hash of a subtree. Hashes that are not cached are computed, but not stored.
     pub(crate) fn hash(&self, top: u32) -> Hash {
         if self.node(top).hashed {
             return self.hashes[top as usize];
         }
         let mut input = Vec::new();
-        // For each open node the hashes of the children that are done.
+        // For each open node, the hashes of its finished children.
         let mut open: Vec<Vec<Hash>> = vec![Vec::new()];
         let mut node = top;
         loop {
@@ -89,9 +89,9 @@ impl Document {
         }
     }
 
-    /// The hash of one node, given those of its children in order.
+    /// Hashes one node, given the hashes of its children in order.
     ///
-    /// Names and values are ended by a null byte, which XML allows in neither.
+    /// Names and values are terminated by a null byte, which XML allows in neither.
     fn hash_node(&self, node: u32, input: &mut Vec<u8>, mut child_hash: impl FnMut(u32) -> Hash) -> Hash {
         input.clear();
         let slot = self.node(node);

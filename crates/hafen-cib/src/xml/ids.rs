@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Whether an element's `id` names another element instead of itself.
+/// Whether an element's `id` refers to another element instead of identifying this one.
 pub(crate) fn is_id_reference(element_name: &str) -> bool {
     matches!(element_name, "resource_ref" | "obj_ref" | "role")
 }
 
-/// The elements that carry one id; more than one only in a CIB that is invalid.
+/// The elements with one ID. Only an invalid CIB has more than one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Holders {
     One(u32),
@@ -18,7 +18,7 @@ enum Holders {
 /// An index from `id` to node.
 #[derive(Debug, Clone, Default)]
 pub(super) struct IdIndex {
-    /// A copy of the index shares the texts.
+    /// The keys are `Arc`s, so that clones of the index share them.
     holders: BTreeMap<Arc<str>, Holders>,
 }
 
@@ -50,12 +50,12 @@ impl IdIndex {
         }
     }
 
-    /// Whether several elements carry one id.
+    /// Whether any ID belongs to several elements.
     pub(super) fn has_shared(&self) -> bool {
         self.holders.values().any(|holders| matches!(holders, Holders::Many(nodes) if nodes.len() > 1))
     }
 
-    /// The nodes with an id, in no particular order.
+    /// The nodes with this ID, in no particular order.
     pub(super) fn get(&self, id: &str) -> &[u32] {
         match self.holders.get(id) {
             None => &[],

@@ -1,6 +1,6 @@
 //! Named limits of the parser.
 
-/// What a document may hold at most; going beyond is an error with the limit's name.
+/// Size limits of a document. Exceeding one is a parse error that names the limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
     /// Size of the source in bytes (limit `size_bytes`).
@@ -11,15 +11,14 @@ pub struct Limits {
     pub nodes: usize,
     /// Attributes of one element (limit `attributes`).
     pub attributes: usize,
-    /// Different names of elements and attributes (limit `names`).
+    /// Distinct names of elements and attributes (limit `names`).
     pub names: usize,
     /// Length of one name in bytes (limit `name_bytes`).
     pub name_bytes: usize,
 }
 
 impl Limits {
-    /// The limits of [`super::Document::parse`]: a CIB of 32 hosts and 1,000 virtual machines takes
-    /// a tenth of them.
+    /// The limits of [`super::Document::parse`]. A CIB with 32 hosts and 1,000 VMs uses a tenth of them.
     pub const DEFAULT: Limits = Limits {
         size_bytes: 256 << 20,
         depth: 128,
@@ -29,8 +28,8 @@ impl Limits {
         name_bytes: 1024,
     };
 
-    /// For a file that an administrator hands to a tool that runs for him alone: 32 hosts and 10,000 virtual machines
-    /// take a third of it. What a daemon takes from the network keeps to [`Limits::DEFAULT`].
+    /// The limits for a file that an administrator passes to a local tool. A CIB with 32 hosts and 10,000 VMs uses a third of
+    /// them. Input that a daemon receives from the network stays within [`Limits::DEFAULT`].
     pub const OFFLINE: Limits = Limits { size_bytes: 1 << 30, ..Limits::DEFAULT };
 }
 

@@ -1,9 +1,8 @@
-//! The ordered XML tree: parse, read, edit, write.
+//! The ordered XML tree: parsing, reading, editing and writing.
 //!
-//! What it keeps: elements, the order of attributes, comments, processing instructions, text and
-//! CDATA, known to the CIB's schema or not. What it does not keep: blank text between elements
-//! (layout, written anew with two blanks of indentation), the kind of quotes, and the choice
-//! between `<a/>` and `<a></a>`.
+//! The tree preserves elements, attribute order, comments, processing instructions, text and CDATA, whether or not the CIB's
+//! schema allows them. It does not preserve whitespace between elements (output is indented by two spaces), the kind of quotes,
+//! or the choice between `<a/>` and `<a></a>`.
 
 pub(crate) mod arena;
 mod attributes;
@@ -31,8 +30,7 @@ pub use escape::{escaped_content, escaped_value, push_escaped_value};
 pub(crate) use ids::is_id_reference;
 pub use limits::Limits;
 
-/// A node of one [`Document`]. It stays valid until that node is removed; afterwards the id may be
-/// given to a new node.
+/// A handle of a node in one [`Document`]. It is valid until that node is removed, and may then be reused for a new node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct NodeId(pub(crate) u32);
 

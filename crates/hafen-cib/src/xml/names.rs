@@ -1,14 +1,14 @@
-//! Names of elements and attributes, stored once.
+//! Interned names of elements and attributes.
 
 use std::sync::Arc;
 
-/// A name's number.
+/// The index of an interned name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Symbol(pub(super) u32);
 
 const EMPTY: u32 = u32::MAX;
 
-/// A table of names: a fixed hash, open addressing, no iteration over the table.
+/// A hash table of names, with a fixed hash function and open addressing. It is never iterated.
 #[derive(Debug, Clone)]
 pub(crate) struct Names {
     texts: Vec<Arc<str>>,
@@ -23,23 +23,21 @@ impl Default for Names {
 }
 
 impl Names {
-    /// How many names there are.
     pub(crate) fn len(&self) -> usize {
         self.texts.len()
     }
 
-    /// The name of a symbol.
     pub(crate) fn text(&self, symbol: Symbol) -> &str {
         &self.texts[symbol.0 as usize]
     }
 
-    /// The symbol of a name that is there. Inlined, so that the hash of a literal is computed by the compiler.
+    /// Returns the symbol of a name, if it is interned. Inlined, so that the compiler can hash a literal.
     #[inline]
     pub(crate) fn find(&self, text: &str) -> Option<Symbol> {
         self.slot(text, hash(text)).ok()
     }
 
-    /// The symbol of a name, added if it is new. The caller has checked that it is a name.
+    /// Interns a name. The caller has checked that it is a valid XML name.
     pub(crate) fn intern(&mut self, text: &str) -> Symbol {
         let hash = hash(text);
         match self.slot(text, hash) {
@@ -71,7 +69,7 @@ impl Names {
         }
     }
 
-    /// The symbol, or the free bucket where it would go.
+    /// Returns the name's symbol, or in `Err` the free bucket for it.
     fn slot(&self, text: &str, hash: u32) -> Result<Symbol, usize> {
         let mask = self.buckets.len() - 1;
         let mut bucket = hash as usize & mask;

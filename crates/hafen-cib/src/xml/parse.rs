@@ -1,4 +1,4 @@
-//! Parsing: quick-xml finds the borders of the markup, the rest is checked and stored here.
+//! The XML parser. quick-xml finds the boundaries of the markup, and this module validates and stores the content.
 
 use quick_xml::Reader;
 use quick_xml::events::Event;
@@ -11,7 +11,7 @@ use super::limits::Limits;
 use super::names::Symbol;
 use super::scan::{Fault, IN_VALUE, fault, limit, name_end, reference, skip_blank, syntax};
 
-/// Source per node and attribute in the status of a large cluster.
+/// Typical bytes of source per node and per attribute in the status of a large cluster.
 const BYTES_PER_NODE: usize = 128;
 const BYTES_PER_ATTRIBUTE: usize = 20;
 const BYTE_ORDER_MARK: &str = "\u{FEFF}";
@@ -29,7 +29,7 @@ pub(super) fn parse(source: &str, limits: &Limits) -> Result<Document, ParseErro
     let result = if body.len() > limits.size_bytes.min(u32::MAX as usize / 2) {
         limit(0, "size_bytes", limits.size_bytes)
     } else if body.starts_with(BYTE_ORDER_MARK) {
-        // One is a mark; a second one is text in front of the root, and quick-xml would swallow it.
+        // Only the first is a byte order mark. A second one is text before the root, which quick-xml would skip.
         fault(0, ParseErrorKind::OutsideRoot)
     } else if let Some((offset, code)) = first_forbidden(body) {
         fault(offset, ParseErrorKind::ForbiddenCharacter(code))
@@ -43,19 +43,19 @@ pub(super) fn parse(source: &str, limits: &Limits) -> Result<Document, ParseErro
 #[derive(Clone, Copy)]
 struct Open {
     node: u32,
-    /// Where its start tag stands.
+    /// The source offset of the start tag.
     offset: u32,
-    /// Whether it holds text, so that blank text in it counts as well.
+    /// Whether the element contains text, which makes its whitespace significant.
     mixed: bool,
-    /// Its first entry of [`Parser::blanks`].
+    /// The element's first index in [`Parser::blanks`].
     blanks: u32,
     in_status: bool,
 }
 
-/// Blank text that is kept only if the element turns out to hold other text as well.
+/// Whitespace that is kept only if the element turns out to contain other text.
 #[derive(Clone, Copy)]
 struct Blank {
-    /// The sibling before it.
+    /// The preceding sibling.
     after: u32,
     span: Span,
     line: u32,
@@ -67,9 +67,9 @@ struct Parser<'a> {
     document: Document,
     open: Vec<Open>,
     blanks: Vec<Blank>,
-    /// For each name the attribute that came next the last time.
+    /// For each name, the attribute name that last followed it. Used to predict the next one.
     followers: Vec<Option<Symbol>>,
-    /// The start of a run of text and references that has not ended.
+    /// The start offset of the current run of text and references.
     text_start: Option<usize>,
     line: u32,
     /// The offset up to which `line` has been counted.
@@ -81,7 +81,7 @@ impl<'a> Parser<'a> {
         let mut document = Document::empty();
         document.text = String::with_capacity(source.len() + 64);
         document.text.push_str(source);
-        // What a full status takes, so that the vectors are not copied while they grow.
+        // Reserve enough for a full status section, so that the vectors need not be reallocated.
         document.nodes.reserve(source.len() / BYTES_PER_NODE);
         document.attributes.reserve(source.len() / BYTES_PER_ATTRIBUTE);
         Parser {
@@ -154,7 +154,7 @@ impl<'a> Parser<'a> {
         Ok(self.document)
     }
 
-    /// The node that what comes next belongs to.
+    /// Returns the parent of the next node.
     fn parent(&self) -> u32 {
         self.open.last().map_or(0, |open| open.node)
     }
@@ -177,7 +177,7 @@ impl<'a> Parser<'a> {
         Ok(node)
     }
 
-    /// `<name attributes`, ending before `>` or `/>`.
+    /// Parses a start tag. `end` is the offset of its `>` or `/>`.
     fn start_tag(&mut self, start: usize, end: usize) -> Result<(), Fault> {
         if self.open.len() >= self.limits.depth {
             return limit(start, "depth", self.limits.depth);
@@ -212,7 +212,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// `</name>`.
+    /// Parses an end tag.
     fn end_tag(&mut self, start: usize, end: usize) -> Result<(), Fault> {
         let found = self.source[start + 2..end - 1].trim_end_matches(|c: char| c.is_ascii_whitespace());
         let Some(open) = self.open.last() else {
@@ -244,7 +244,7 @@ impl<'a> Parser<'a> {
         Ok(self.document.intern(text))
     }
 
-    /// The attributes between the name and the end of a start tag.
+    /// Parses the attributes between the name and the end of a start tag.
     fn attributes(&mut self, node: u32, mut at: usize, end: usize) -> Result<(), Fault> {
         let bytes = self.source.as_bytes();
         let mut last = NONE;
@@ -279,7 +279,8 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    /// The name at an offset, and where it ends; tried first is what followed the same name before.
+    /// Parses the attribute name at an offset, and returns it with its end offset. First tries the name that last followed
+    /// `before`.
     fn attribute_name(&mut self, before: Symbol, at: usize, end: usize) -> Result<(Symbol, usize), Fault> {
         if let Some(Some(guess)) = self.followers.get(before.0 as usize) {
             let text = self.document.names.text(*guess).as_bytes();
@@ -297,7 +298,7 @@ impl<'a> Parser<'a> {
         Ok((name, name_end))
     }
 
-    /// A quoted value: its place in the buffer, and the offset after the closing quote.
+    /// Parses a quoted value. Returns its span in the buffer, and the offset after the closing quote.
     fn value(&mut self, quote: usize, end: usize) -> Result<(Span, usize), Fault> {
         let bytes = self.source.as_bytes();
         let mark = match bytes.get(quote..end).and_then(<[u8]>::first) {
@@ -323,7 +324,7 @@ impl<'a> Parser<'a> {
         Ok((span, at + 1))
     }
 
-    /// Resolve references and line ends of a piece of source into the buffer.
+    /// Appends a source range to the buffer, with references resolved and line ends normalized.
     fn decode(&mut self, start: usize, end: usize, is_value: bool) -> Result<Span, Fault> {
         let text = &mut self.document.text;
         let from = text.len();
@@ -351,7 +352,7 @@ impl<'a> Parser<'a> {
         Ok(Span::new(from, text.len()))
     }
 
-    /// A run of text, up to the next markup.
+    /// Parses a run of text, up to the next markup.
     fn text(&mut self, start: usize, end: usize) -> Result<(), Fault> {
         let source = self.source;
         let raw = &source[start..end];
@@ -386,7 +387,7 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
-    /// Note that the open element holds text: what was taken for layout is text, too.
+    /// Marks the open element as mixed content, and adds its pending whitespace as text nodes.
     fn make_mixed(&mut self) {
         let Some(open) = self.open.last_mut() else { return };
         if open.mixed {

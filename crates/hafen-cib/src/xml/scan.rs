@@ -1,4 +1,4 @@
-//! The small pieces of XML: blanks, names, references, and the faults in them.
+//! Scanning helpers of the parser: whitespace, names, references and errors.
 
 use super::chars::{is_allowed, is_blank, is_name};
 use super::error::ParseErrorKind;
@@ -21,7 +21,7 @@ pub(super) fn limit<T>(offset: usize, limit: &'static str, maximum: usize) -> Re
     fault(offset, ParseErrorKind::Limit { limit, maximum })
 }
 
-/// The bytes that mean something in a quoted value.
+/// The bytes that need special handling in a quoted value.
 pub(super) const IN_VALUE: [bool; 256] = {
     let mut table = [false; 256];
     let mut marks: &[u8] = b"\"'<&\n\r\t";
@@ -39,14 +39,14 @@ pub(super) fn skip_blank(bytes: &[u8], mut at: usize, end: usize) -> usize {
     at
 }
 
-/// Where a name ends that starts at an offset: at the next blank, `=`, quote, `/` or `<`.
+/// Returns the end offset of the name at `start`: the next whitespace, `=`, quote, `/`, `<` or `&`.
 pub(super) fn name_end(source: &str, start: usize, end: usize) -> usize {
     let rest = &source.as_bytes()[start..end];
     let stop = |byte: &u8| is_blank(*byte) || matches!(*byte, b'=' | b'"' | b'\'' | b'/' | b'<' | b'&');
     start + rest.iter().position(stop).unwrap_or(rest.len())
 }
 
-/// The character of the reference that a piece of source starts with, and the reference's length.
+/// Decodes the reference at the start of `rest`. Returns its character and its length.
 pub(super) fn reference(rest: &str, offset: usize) -> Result<(char, usize), Fault> {
     const LENGTH_MAXIMUM_BYTES: usize = 64;
     let window = &rest.as_bytes()[..rest.len().min(LENGTH_MAXIMUM_BYTES)];

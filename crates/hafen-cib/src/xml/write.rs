@@ -10,7 +10,7 @@ use super::escape::push_replaced;
 const INDENTED_LEVELS_MAXIMUM: usize = 32;
 
 impl Document {
-    /// The whole document, an element to a line, indented by two blanks, with a newline at the end.
+    /// Serializes the document with one element per line, indented by two spaces, and with a trailing newline.
     pub fn to_xml(&self) -> String {
         let mut writer = Writer::new(self, true, self.text.len());
         let mut child = self.node(0).first_child;
@@ -24,12 +24,12 @@ impl Document {
 }
 
 impl<'a> Element<'a> {
-    /// The element with all below it, indented by two blanks, without a newline at the end.
+    /// Serializes the element and its subtree, indented by two spaces, without a trailing newline.
     pub fn to_xml(self) -> String {
         self.write(true)
     }
 
-    /// The element with all below it, without any layout.
+    /// Serializes the element and its subtree without indentation or line breaks.
     pub fn to_xml_compact(self) -> String {
         self.write(false)
     }
@@ -45,10 +45,9 @@ struct Writer<'a> {
     document: &'a Document,
     output: String,
     pretty: bool,
-    /// For each open element whether it holds text that is not blank: then blank text beside it
-    /// is written as it is.
+    /// For each open element, whether it contains non-blank text. If so, its whitespace is written literally.
     solid: Vec<bool>,
-    /// The depth of the outermost element around here that holds text: inside, blanks count.
+    /// The depth of the outermost open element that contains text. Whitespace inside it is significant, so none is added.
     inline_from: Option<usize>,
 }
 
@@ -64,7 +63,7 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// Write a node and all below it.
+    /// Writes a node and its subtree.
     fn subtree(&mut self, top: u32) {
         let mut node = top;
         loop {
@@ -86,7 +85,7 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// Go down to the first child of the element whose start tag was written.
+    /// Descends to the first child of the element whose start tag was just written.
     fn enter(&mut self, first_child: u32) {
         let (mut text, mut solid) = (false, false);
         let mut child = first_child;
@@ -104,7 +103,7 @@ impl<'a> Writer<'a> {
         self.new_line();
     }
 
-    /// Write the end tag of an element.
+    /// Writes the end tag of an element.
     fn leave(&mut self, element: u32) {
         self.solid.pop();
         self.new_line();
@@ -124,7 +123,7 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// Write a leaf or a start tag, and give the first child that comes next.
+    /// Writes a leaf or a start tag. Returns the first child, or `NONE`.
     fn open(&mut self, index: u32) -> u32 {
         let document = self.document;
         let node = document.node(index);
@@ -168,7 +167,7 @@ impl<'a> Writer<'a> {
     }
 }
 
-/// Write a text with what XML would misread turned into references.
+/// Writes a text with special characters escaped as references.
 fn escape(text: &str, is_value: bool, output: &mut String) {
     push_replaced(output, text, |byte| {
         Some(match byte {
@@ -176,7 +175,7 @@ fn escape(text: &str, is_value: bool, output: &mut String) {
             b'<' => "&lt;",
             b'>' => "&gt;",
             b'"' if is_value => "&quot;",
-            // As Pacemaker writes them: its digests are those of the text.
+            // Use Pacemaker's escapes, because its digests are computed from the text.
             b'\n' if is_value => "&#x0A;",
             b'\t' if is_value => "&#x09;",
             b'\r' if is_value => "&#x0D;",

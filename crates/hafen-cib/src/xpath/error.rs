@@ -1,71 +1,64 @@
-//! Why an expression cannot be read or evaluated.
+//! Errors in parsing or evaluating an XPath expression.
 
 use std::fmt;
 
-/// Why an expression cannot be read or evaluated, and where.
+/// An error in parsing or evaluating an expression, with its position.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct XPathError {
     /// The expression.
     pub source: String,
-    /// In bytes from its beginning, where it is known.
+    /// The byte offset in the expression, if known.
     pub position: Option<usize>,
-    /// Why.
     pub kind: XPathErrorKind,
 }
 
-/// Why an expression cannot be read or evaluated.
+/// The kind of an XPath error.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum XPathErrorKind {
-    /// A character with which nothing begins.
+    /// A character that starts no token.
     #[error("'{0}' has no meaning here")]
     Character(char),
-    /// A quote without its end.
+    /// An unterminated string literal.
     #[error("a quoted text does not end")]
     Quote,
-    /// Something else stands here.
+    /// An unexpected token.
     #[error("{expected} is expected, not {found}")]
-    Unexpected {
-        /// What could stand here.
-        expected: &'static str,
-        /// What does.
-        found: String,
-    },
-    /// An axis that is not understood.
+    Unexpected { expected: &'static str, found: String },
+    /// An unsupported axis.
     #[error("the axis {0}:: is not supported")]
     Axis(String),
-    /// A function that is not understood.
+    /// An unsupported function.
     #[error("the function {0}() is not supported")]
     Function(String),
-    /// A node test that is not understood.
+    /// An unsupported node test.
     #[error("the node test {0}() is not supported")]
     NodeTest(String),
     /// A function with too many or too few arguments.
     #[error("{name}() does not take {given} arguments")]
     Arguments {
-        /// The function.
         name: &'static str,
-        /// How many there are.
+        /// The number of arguments given.
         given: usize,
     },
-    /// Prefixes of namespaces: a CIB has none.
+    /// A namespace prefix. A CIB has no namespaces.
     #[error("names with a prefix are not supported")]
     Prefix,
     /// References to variables.
     #[error("variables are not supported")]
     Variable,
-    /// Nested deeper than any that people write.
+    /// The nesting exceeds the depth limit.
     #[error("it is nested too deeply, or has more than 1000 operators")]
     Depth,
-    /// A text, number or truth value where nodes are needed.
+    /// A string, number or boolean where a node set is required.
     #[error("it selects no nodes, but gives a value")]
     NotNodes,
-    /// It would look at too many nodes.
+    /// The evaluation would visit too many nodes.
     #[error("it takes too long on this CIB")]
     TooExpensive,
 }
 
 impl XPathError {
-    /// Whether the expression may well be XPath, but none that is understood here or can be afforded.
+    /// Whether the expression may be valid XPath, but is unsupported or exceeds a limit.
     #[must_use]
     pub fn is_unsupported(&self) -> bool {
         use XPathErrorKind as Kind;

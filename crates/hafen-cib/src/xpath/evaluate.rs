@@ -1,4 +1,4 @@
-//! From an expression and a document to a value.
+//! Evaluates an XPath expression on a document.
 
 use std::cell::{Cell, OnceCell};
 
@@ -9,7 +9,7 @@ use super::syntax::{Axis, Expression, NodeTest, Operator, Path, Step};
 use super::value::{XPathValue, number_of};
 use crate::xml::Document;
 
-/// How many nodes may be looked at: a hundred times as many as a large CIB has.
+/// Limit of the nodes visited in one evaluation: a hundred times the size of a large CIB.
 const WORK_MAXIMUM: u64 = 50_000_000;
 
 type Evaluated<'a> = Result<XPathValue<'a>, XPathErrorKind>;
@@ -20,7 +20,7 @@ pub(super) fn evaluate<'a>(expression: &Expression, document: &'a Document) -> E
     evaluation.value(expression, context)
 }
 
-/// Where an expression is evaluated.
+/// The evaluation context: a node, with its position in a node set of `size` nodes.
 #[derive(Clone, Copy)]
 pub(super) struct Context<'a> {
     pub(super) node: XPathNode<'a>,
@@ -30,7 +30,7 @@ pub(super) struct Context<'a> {
 
 pub(super) struct Evaluation<'a> {
     pub(super) document: &'a Document,
-    /// The elements' places in the document, by number.
+    /// Each element's position in document order, indexed by slot.
     order: OnceCell<Vec<u32>>,
     work: Cell<u64>,
 }
@@ -100,7 +100,7 @@ impl<'a> Evaluation<'a> {
         }
     }
 
-    /// Comparisons (section 3.4): with nodes, whether it holds for any of them.
+    /// Compares two values (XPath 1.0, section 3.4). A comparison with a node set is true if it is true for any node.
     fn compare(
         &self,
         operator: Operator,
@@ -151,14 +151,14 @@ impl<'a> Evaluation<'a> {
             }
             let backward =
                 matches!(step.axis, Axis::Ancestor | Axis::AncestorOrSelf | Axis::PrecedingSibling);
-            // An element's attributes, and the element itself, are in order wherever they come from.
+            // The attribute and self axes preserve document order, even for several context nodes.
             let in_order = !several && !backward || matches!(step.axis, Axis::Attribute | Axis::Itself);
             nodes = if in_order { next } else { self.in_document_order(next) };
         }
         Ok(nodes)
     }
 
-    /// The nodes for which a predicate holds; positions count in their order.
+    /// Returns the nodes that satisfy a predicate. Positions follow the order of `nodes`.
     fn filtered(
         &self,
         nodes: Vec<XPathNode<'a>>,
@@ -229,7 +229,7 @@ impl<'a> Evaluation<'a> {
         if spent > WORK_MAXIMUM { Err(XPathErrorKind::TooExpensive) } else { Ok(()) }
     }
 
-    /// Sorted, each node once.
+    /// Sorts nodes into document order, and removes duplicates.
     pub(super) fn in_document_order(&self, mut nodes: Vec<XPathNode<'a>>) -> Vec<XPathNode<'a>> {
         if nodes.len() < 2 {
             return nodes;
@@ -237,7 +237,7 @@ impl<'a> Evaluation<'a> {
         let order = self.order.get_or_init(|| places(self.document));
         let place = |node: &XPathNode<'a>| {
             let (number, attribute) = node.key();
-            // The document stands before its root.
+            // The document node gets position 0, before the root element.
             let place = order.get(number as usize).copied().unwrap_or(0);
             (place, attribute)
         };
@@ -247,7 +247,7 @@ impl<'a> Evaluation<'a> {
     }
 }
 
-/// The elements' places in the document, by their numbers; from 1.
+/// Returns each element's position in document order, from 1, indexed by slot.
 fn places(document: &Document) -> Vec<u32> {
     let root = document.root();
     let mut order = Vec::new();
@@ -274,7 +274,7 @@ fn below(node: XPathNode<'_>) -> Vec<XPathNode<'_>> {
 }
 
 fn fits(test: &NodeTest, axis: Axis, node: XPathNode<'_>) -> bool {
-    // `*` and names are of the axis' main kind of nodes.
+    // `*` and names match only the principal node type of the axis.
     let of_main_kind = match node {
         XPathNode::Root(_) => false,
         XPathNode::Element(_) => axis != Axis::Attribute,
@@ -291,7 +291,7 @@ fn is_equality(operator: Operator) -> bool {
     matches!(operator, Operator::Equal | Operator::NotEqual)
 }
 
-/// The comparison with its sides exchanged.
+/// Returns the equivalent comparison operator for swapped operands.
 fn mirrored(operator: Operator) -> Operator {
     match operator {
         Operator::Less => Operator::Greater,
@@ -309,7 +309,7 @@ fn node_and_value(
     all: &XPathValue<'_>,
 ) -> bool {
     match value {
-        // Whether there are any nodes is compared, not what they say.
+        // A boolean is compared with whether the node set is non-empty, not with the nodes' values.
         XPathValue::Boolean(value) if is_equality(operator) => {
             (all.boolean() == *value) == (operator == Operator::Equal)
         }

@@ -20,7 +20,7 @@ macro_rules! functions {
                 match self { $(Function::$variant => $name),* }
             }
 
-            /// Whether it takes so many arguments.
+            /// Whether the function accepts `count` arguments.
             pub(super) fn takes(self, count: usize) -> bool {
                 match self { $(Function::$variant => ($least..=$most).contains(&count)),* }
             }
@@ -55,7 +55,7 @@ functions! {
     Round "round" 1..=1
 }
 
-/// A function's arguments; those that are missing are the context node.
+/// A function's arguments. An omitted one defaults to the context node.
 struct Arguments<'e, 'a> {
     evaluation: &'e Evaluation<'a>,
     expressions: &'e [Expression],
@@ -166,7 +166,7 @@ fn whole<'a>(number: usize) -> XPathValue<'a> {
     XPathValue::Number(number as f64)
 }
 
-/// The letters whose places, from 1, lie in the range; its ends are rounded.
+/// Returns `length` characters from position `start`, counted from 1. Both numbers are rounded.
 #[allow(clippy::cast_precision_loss, reason = "fewer than 2^52 letters")]
 fn substring(text: &str, start: f64, length: f64) -> String {
     let round = |number: f64| (number + 0.5).floor();

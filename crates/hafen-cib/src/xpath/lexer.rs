@@ -1,4 +1,4 @@
-//! From characters to tokens (XPath 1.0, section 3.7).
+//! The XPath lexer (XPath 1.0, section 3.7).
 
 use super::error::{XPathError, XPathErrorKind};
 
@@ -30,13 +30,13 @@ impl Token {
     }
 }
 
-/// Longer ones first.
+/// The punctuation tokens, longest first.
 const SIGNS: [&str; 21] = [
     "//", "::", "..", "!=", "<=", ">=", "/", "(", ")", "[", "]", "@", ",", "|", "+", "-", "=", "<", ">", ".",
     "*",
 ];
 
-/// The tokens, each with its place in bytes.
+/// Splits an expression into tokens, each with its byte offset.
 pub(super) fn tokens(source: &str) -> Result<Vec<(usize, Token)>, XPathError> {
     let mut found: Vec<(usize, Token)> = Vec::new();
     let mut at = 0;
@@ -75,7 +75,7 @@ pub(super) fn tokens(source: &str) -> Result<Vec<(usize, Token)>, XPathError> {
     Ok(found)
 }
 
-/// Whether what follows a token can only be an operator.
+/// Whether a token ends an operand, so that only an operator can follow.
 fn ends_operand(before: Option<&Token>) -> bool {
     match before {
         None | Some(Token::Operator(_)) => false,

@@ -1,9 +1,9 @@
-//! XPath 1.0 over a document, as agents, tools, alerts and access control lists use it.
+//! XPath 1.0 over a document, as used by agents, tools, alerts and ACLs.
 //!
-//! What is there: all axes but `namespace::`, `following::` and `preceding::`; the node tests `NAME`, `*` and `node()`; predicates;
-//! all operators; the core functions but `id()` (which needs a DTD), `lang()` and `namespace-uri()`. Texts and comments are no
-//! nodes here. What is not there (variables, prefixes, other node tests
-//! and functions) is an error, never an empty result. Source: XML Path Language (XPath) Version 1.0, W3C, 1999.
+//! Supported are all axes except `namespace::`, `following::` and `preceding::`; the node tests `NAME`, `*` and `node()`;
+//! predicates; all operators; and the core functions except `id()` (which needs a DTD), `lang()` and `namespace-uri()`. Text and
+//! comments are not nodes here. Unsupported syntax (variables, prefixes, other node tests and functions) is an error, never an
+//! empty result. Source: XML Path Language (XPath) Version 1.0, W3C, 1999.
 
 mod error;
 mod evaluate;
@@ -21,7 +21,7 @@ pub use value::XPathValue;
 use crate::xml::{Document, Element};
 use syntax::Expression;
 
-/// An expression, ready to be evaluated.
+/// A parsed XPath expression.
 #[derive(Debug, Clone)]
 pub struct XPath {
     source: String,
@@ -29,21 +29,21 @@ pub struct XPath {
 }
 
 impl XPath {
-    /// Reads an expression.
+    /// Parses an expression.
     ///
     /// # Errors
     ///
-    /// What is no XPath, or none that is understood here, with its place.
+    /// The expression is invalid or unsupported. The error has the position.
     pub fn parse(source: &str) -> Result<XPath, XPathError> {
         let expression = parser::parse(source)?;
         Ok(XPath { source: source.to_owned(), expression })
     }
 
-    /// The value of the expression, with the document's root for its context.
+    /// Evaluates the expression, with the document's root as context.
     ///
     /// # Errors
     ///
-    /// [`XPathErrorKind::TooExpensive`], and what only shows with values: a string where nodes are needed.
+    /// [`XPathErrorKind::TooExpensive`], or a type error such as a string where nodes are required.
     pub fn evaluate<'a>(&self, document: &'a Document) -> Result<XPathValue<'a>, XPathError> {
         evaluate::evaluate(&self.expression, document).map_err(|kind| XPathError {
             source: self.source.clone(),
@@ -52,11 +52,11 @@ impl XPath {
         })
     }
 
-    /// The nodes that the expression selects, in document order.
+    /// Returns the nodes that the expression selects, in document order.
     ///
     /// # Errors
     ///
-    /// As [`XPath::evaluate`]; and [`XPathErrorKind::NotNodes`] where it selects none because it is no path.
+    /// Those of [`XPath::evaluate`], and [`XPathErrorKind::NotNodes`] if the result is not a node set.
     pub fn select<'a>(&self, document: &'a Document) -> Result<Vec<XPathNode<'a>>, XPathError> {
         match self.evaluate(document)? {
             XPathValue::Nodes(nodes) => Ok(nodes),
@@ -68,11 +68,7 @@ impl XPath {
         }
     }
 
-    /// The elements among what the expression selects.
-    ///
-    /// # Errors
-    ///
-    /// As [`XPath::select`].
+    /// Like [`XPath::select`], but returns only the elements.
     pub fn elements<'a>(&self, document: &'a Document) -> Result<Vec<Element<'a>>, XPathError> {
         let element = |node| match node {
             XPathNode::Element(element) => Some(element),

@@ -1,4 +1,4 @@
-//! What an expression can select.
+//! The nodes that an XPath expression can select.
 
 use crate::xml::{Document, Element};
 
@@ -7,9 +7,8 @@ use crate::xml::{Document, Element};
 pub enum XPathNode<'a> {
     /// The document itself, above its root element.
     Root(&'a Document),
-    /// An element.
     Element(Element<'a>),
-    /// An attribute: its element, its place among the attributes, its name and its value.
+    /// An attribute: its element, its index among the attributes, its name and its value.
     Attribute(Element<'a>, u32, &'a str, &'a str),
 }
 
@@ -73,7 +72,7 @@ impl<'a> XPathNode<'a> {
         attributes.map(|(at, (name, value))| XPathNode::Attribute(element, at, name, value)).collect()
     }
 
-    /// The same for the same node only: the element's number, and which of its attributes it is.
+    /// Returns a unique key for the node: the element's slot, and 0 or the attribute's index plus 1.
     pub(super) fn key(self) -> (u32, u32) {
         match self {
             XPathNode::Root(_) => (u32::MAX, 0),

@@ -1,16 +1,16 @@
-//! From tokens to an expression, by the grammar of XPath 1.0, section 3.
+//! Parses tokens into an expression, by the grammar of XPath 1.0, section 3.
 
 use super::error::{XPathError, XPathErrorKind};
 use super::functions::Function;
 use super::lexer::{Token, tokens};
 use super::syntax::{Axis, Expression, NodeTest, Operator, Path, Step};
 
-/// Expressions within expressions; people write five.
+/// Limit of nested expressions. Handwritten ones reach about five levels.
 const DEPTH_MAXIMUM: usize = 64;
 /// Each operator adds a level to the tree, and evaluating a longer chain could overflow a daemon's stack.
 const OPERATORS_MAXIMUM: usize = 1000;
 
-/// Operators by how tightly they bind, the loosest first.
+/// The binary operators by precedence, lowest first.
 const LEVELS: [&[(&str, Operator)]; 6] = [
     &[("or", Operator::Or)],
     &[("and", Operator::And)],
@@ -80,7 +80,7 @@ impl Parser<'_> {
         expression
     }
 
-    /// Operators of a level, from left to right, and between them what binds tighter.
+    /// Parses the left-associative operators of one precedence level. Their operands are of the next level.
     fn level(&mut self, level: usize) -> Result<Expression, XPathError> {
         let Some(operators) = LEVELS.get(level) else { return self.unary() };
         let mut left = self.level(level + 1)?;

@@ -1,8 +1,7 @@
-//! The parts of an expression.
+//! The syntax tree of an XPath expression.
 
 use super::functions::Function;
 
-/// An expression.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Expression {
     Literal(String),
@@ -11,7 +10,7 @@ pub(super) enum Expression {
     Negate(Box<Expression>),
     Call(Function, Vec<Expression>),
     Path(Path),
-    /// A value with predicates, and where to go from its nodes.
+    /// A filter expression: a value, its predicates, and the steps that follow.
     Filter(Box<Expression>, Vec<Expression>, Vec<Step>),
 }
 
@@ -48,7 +47,7 @@ pub(super) struct Step {
 }
 
 impl Step {
-    /// What stands for `//`, `.` and `..`.
+    /// Returns the `node()` step that `//`, `.` and `..` abbreviate.
     pub(super) fn any(axis: Axis) -> Step {
         Step { axis, test: NodeTest::Node, predicates: Vec::new() }
     }
@@ -89,7 +88,7 @@ impl Axis {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum NodeTest {
     Name(String),
-    /// `*`: every element, or on the axis of attributes every attribute.
+    /// `*`: every element, or on the attribute axis every attribute.
     Any,
     /// `node()`.
     Node,

@@ -1,5 +1,5 @@
-//! XPath held against libxml2's answers: `libxml2.txt` has an expression and its value a line, nodes by the number of their
-//! element in `cib.xml`.
+//! Compares XPath results with libxml2's. Each line of `libxml2.txt` has an expression and its value. Nodes are given by the
+//! index of their element in `cib.xml`.
 
 use super::*;
 
@@ -17,7 +17,7 @@ fn shown(value: &XPathValue<'_>, document: &Document) -> String {
         XPathValue::Text(text) => format!("string {text}").trim_end().to_owned(),
         XPathValue::Number(number) => format!("number {number:?}").to_lowercase(),
         XPathValue::Nodes(nodes) => {
-            // The document itself is not in the answers.
+            // The expected results omit the document node.
             let words = nodes.iter().filter_map(|node| match node {
                 XPathNode::Root(_) => None,
                 XPathNode::Element(element) => Some(number(*element).to_string()),
@@ -43,7 +43,7 @@ fn values_are_those_of_libxml2() {
             }
             _ => got == expected,
         };
-        // Not a number has many forms.
+        // NaN has many bit patterns.
         let both_are_none = got == "number nan" && expected == "number nan";
         if !same && !both_are_none {
             wrong.push(format!("{expression}: {got}, expected {expected}"));

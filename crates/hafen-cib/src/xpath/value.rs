@@ -1,22 +1,19 @@
-//! What an expression gives.
+//! The values of XPath expressions, and their conversions.
 
 use super::node::XPathNode;
 
 /// The value of an expression.
 #[derive(Debug, Clone)]
 pub enum XPathValue<'a> {
-    /// Nodes, in document order, each once.
+    /// A node set in document order, without duplicates.
     Nodes(Vec<XPathNode<'a>>),
-    /// A string.
     Text(String),
-    /// A number.
     Number(f64),
-    /// A truth value.
     Boolean(bool),
 }
 
 impl XPathValue<'_> {
-    /// As a truth value (XPath 1.0, section 4.3).
+    /// Converts to a boolean (XPath 1.0, section 4.3).
     #[must_use]
     pub fn boolean(&self) -> bool {
         match self {
@@ -27,7 +24,7 @@ impl XPathValue<'_> {
         }
     }
 
-    /// As a number (section 4.4).
+    /// Converts to a number (section 4.4).
     #[must_use]
     pub fn number(&self) -> f64 {
         match self {
@@ -38,7 +35,7 @@ impl XPathValue<'_> {
         }
     }
 
-    /// As a string (section 4.2).
+    /// Converts to a string (section 4.2).
     #[must_use]
     pub fn text(&self) -> String {
         match self {
@@ -48,15 +45,15 @@ impl XPathValue<'_> {
             XPathValue::Number(number) if number.is_infinite() => {
                 if *number > 0.0 { "Infinity" } else { "-Infinity" }.to_owned()
             }
-            // Negative zero has no sign.
+            // Adding 0.0 removes the sign of negative zero.
             XPathValue::Number(number) => (number + 0.0).to_string(),
             XPathValue::Boolean(value) => value.to_string(),
         }
     }
 }
 
-/// A text as a number: digits with at most one point and a leading minus, blanks around; else not a number. An exponent is
-/// beyond XPath, but libxml2 takes it.
+/// Parses a number: digits with an optional decimal point, leading minus and surrounding whitespace. Anything else is NaN. XPath
+/// does not allow an exponent, but it is accepted because libxml2 accepts it.
 pub(super) fn number_of(text: &str) -> f64 {
     let text = text.trim_matches([' ', '\t', '\n', '\r']);
     let digits = text.strip_prefix('-').unwrap_or(text);

@@ -1,4 +1,4 @@
-//! The fuzz target's body over its committed corpus, and over 100,000 seeded mutations of it.
+//! Runs the fuzz target on its committed corpus, and on 100,000 seeded mutations of it.
 #![allow(clippy::disallowed_methods, reason = "a test reads its corpus")]
 
 use std::path::Path;
@@ -7,7 +7,7 @@ use hafen_cib::fuzzing;
 
 const MUTATIONS: u64 = 100_000;
 
-/// Pieces that random bytes would hardly make.
+/// Fragments that random bytes would rarely produce.
 const PIECES: &[&str] = &[
     "<",
     ">",
@@ -71,7 +71,7 @@ fn corpus() -> Vec<(String, Vec<u8>)> {
     files
 }
 
-/// SplitMix64: a seed gives the same numbers everywhere.
+/// SplitMix64 generator: a seed gives the same numbers on every platform.
 struct Numbers(u64);
 
 impl Numbers {

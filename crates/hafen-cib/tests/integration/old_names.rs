@@ -1,4 +1,4 @@
-//! Old names in whole configurations.
+//! Translation of legacy names in whole configurations.
 #![allow(clippy::disallowed_methods, reason = "a test reads its cases")]
 
 use std::collections::BTreeSet;
@@ -9,7 +9,7 @@ use hafen_cib::Cib;
 use hafen_cib::old_names::translate;
 use hafen_cib::schema::validate;
 
-/// The cases of the scheduler: what is valid stays so, ids stay, and once is enough.
+/// On the scheduler's cases, translation keeps a valid CIB valid, keeps IDs, and is idempotent.
 #[test]
 fn the_schedulers_cases_are_translated_once() {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../hafen-scheduler/cases");
@@ -31,7 +31,7 @@ fn the_schedulers_cases_are_translated_once() {
         let Ok(before) = Cib::parse(&source) else { continue };
         cases += 1;
         once(&before, &file.display().to_string());
-        // The same with the words of old, of which there are few in them.
+        // The cases contain few legacy names, so insert some and repeat.
         let old = source
             .replace("type=\"Dummy\"", "type=\"IPaddr\"")
             .replace("name=\"resource-stickiness\"", "name=\"resource_stickiness\"")

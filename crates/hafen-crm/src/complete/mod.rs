@@ -1,4 +1,4 @@
-//! What can stand at the cursor.
+//! Completion of the word at the cursor.
 
 mod names;
 mod objects;
@@ -12,51 +12,49 @@ use hafen_cib::{Cib, Element};
 use crate::grammar::WORDS;
 use crate::text::{self, Span, Word};
 
-/// What agents there are, and what they say of themselves.
+/// Source of the available agents and their metadata.
 pub trait Catalogue {
-    /// The agents, as `CLASS:[PROVIDER:]TYPE`, each with one line about it.
+    /// Lists the agents as `CLASS:[PROVIDER:]TYPE`, each with a one-line description.
     fn agents(&self) -> Vec<(String, String)>;
-    /// What an agent says of itself, if that is known.
     fn metadata(&self, agent: &str) -> Option<Arc<AgentMetadata>>;
 }
 
-/// A word that can stand at the cursor.
+/// A possible completion of the word at the cursor.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Candidate {
     /// The whole word.
     pub text: String,
-    /// What it is, in a line.
+    /// A one-line description.
     pub about: String,
 }
 
-/// What can stand at the cursor.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Completion {
-    /// The word at the cursor, up to it: what a candidate takes the place of.
+    /// The text that a candidate replaces: from the start of the current word to the cursor.
     pub span: Span,
     /// The candidates, the likeliest first.
     pub candidates: Vec<Candidate>,
 }
 
-/// More than that of a kind are not told: nobody reads them.
+/// Limit of the number of candidates. Nobody reads more.
 pub const CANDIDATES_MAXIMUM: usize = 10_000;
 
-/// What is known where the cursor is.
+/// The context of the cursor, and the candidates found so far.
 pub(super) struct Place<'p> {
     pub(super) cib: &'p Cib,
     pub(super) catalogue: &'p dyn Catalogue,
     /// The words of the statement before the one at the cursor.
     pub(super) words: &'p [Word],
-    /// What is written of the word at the cursor.
+    /// The part of the current word that is already typed.
     pub(super) part: &'p str,
     found: Vec<Candidate>,
     /// The statement up to the word at the cursor.
     before: &'p str,
 }
 
-/// The words that can stand at the end of a text: those that begin as what is written there.
+/// Completes the last word of `text`, which holds one or more statements up to the cursor.
 ///
-/// The text is a statement, or several, up to the cursor. No candidate makes a mistake where it stands.
+/// Each candidate begins with the typed prefix, and causes no syntax error at its position.
 #[must_use]
 pub fn complete(text: &str, cib: &Cib, catalogue: &dyn Catalogue) -> Completion {
     let lines = text::lines(text, &mut Vec::new());
@@ -73,7 +71,7 @@ pub fn complete(text: &str, cib: &Cib, catalogue: &dyn Catalogue) -> Completion 
     };
     let span = part.map_or(end, |word| word.span);
     let written = text.get(span.start..).unwrap_or("");
-    // Within quotes, and after a backslash, the word is not as it is written.
+    // Quotes and backslashes make the word differ from its source text, so offer no candidates.
     if written.contains(['"', '\'', '\\']) {
         return Completion { span, candidates: Vec::new() };
     }
@@ -87,7 +85,7 @@ pub fn complete(text: &str, cib: &Cib, catalogue: &dyn Catalogue) -> Completion 
     Completion { span, candidates: place.found }
 }
 
-/// Whether the statement that ends at a byte goes on at the end of the text.
+/// Whether the statement whose last word ends at byte `end` continues to the end of the text.
 fn is_open(text: &str, end: usize) -> bool {
     let mut rest = text.get(end..).unwrap_or("");
     while let Some((line, next)) = rest.split_once('\n') {
@@ -105,7 +103,7 @@ fn is_comment(text: &str, end: usize) -> bool {
 }
 
 impl<'p> Place<'p> {
-    /// Words, each of which fits or not by itself.
+    /// Offers words, and checks each one for syntax errors.
     pub(super) fn offer(&mut self, words: impl IntoIterator<Item = (String, String)>) {
         for (text, about) in words {
             if text.starts_with(self.part) && self.fits(&text) {
@@ -114,12 +112,11 @@ impl<'p> Place<'p> {
         }
     }
 
-    /// Keywords.
     pub(super) fn keywords(&mut self, words: &[&str], about: &str) {
         self.offer(words.iter().map(|word| (word.to_string(), about.to_string())));
     }
 
-    /// Words that fit all or none: names of the same kind.
+    /// Offers names of one kind. They are all valid or all invalid here, so only the first is checked.
     pub(super) fn alike(&mut self, words: impl IntoIterator<Item = (String, String)>) {
         let mut known = None;
         for (text, about) in words {
@@ -142,9 +139,9 @@ impl<'p> Place<'p> {
         }
     }
 
-    /// Whether the statement has no mistake at the word, be it finished or not.
+    /// Whether the statement, complete or not, parses without an error up to and including `word`.
     fn fits(&self, word: &str) -> bool {
-        // A set that is open is closed, so that only the word itself can be wrong.
+        // Close an open set, so that only the word itself can be wrong.
         let open = self.words.iter().rev().find_map(|word| match word.text.as_str() {
             text if text.ends_with([')', ']']) => Some(""),
             text if text.starts_with('(') => Some(" )"),
@@ -170,23 +167,23 @@ impl<'p> Place<'p> {
         }
     }
 
-    /// The word that many before the cursor.
+    /// Returns the word `count` positions before the one at the cursor.
     pub(super) fn back(&self, count: usize) -> Option<&'p Word> {
         self.words.len().checked_sub(count).and_then(|at| self.words.get(at))
     }
 
-    /// Whether a value of this name was given since a word.
+    /// Whether `name=` occurs in the words from index `start` on.
     pub(super) fn given_since(&self, start: usize, name: &str) -> bool {
         self.words.iter().skip(start).any(|word| word.pair().is_some_and(|(known, _)| known == name))
     }
 
-    /// Whether a word stands in the statement.
+    /// Whether the statement contains this word.
     pub(super) fn has(&self, text: &str) -> bool {
         self.words.iter().any(|word| word.text == text)
     }
 }
 
-/// An agent with its class and provider: `Xen` and `ocf:Xen` are `ocf:heartbeat:Xen`.
+/// Adds the default class and provider to an agent name: `Xen` and `ocf:Xen` become `ocf:heartbeat:Xen`.
 #[must_use]
 pub fn full_agent(said: &str) -> String {
     match said.split(':').collect::<Vec<_>>().as_slice() {
@@ -195,7 +192,7 @@ pub fn full_agent(said: &str) -> String {
     }
 }
 
-/// What an object is, in a word or two.
+/// Returns a short description of an object: its kind, and its agent or template.
 pub(super) fn about(element: Element<'_>) -> String {
     let word = crate::check::word_of(element.name());
     match (element.attribute("type"), element.attribute("template")) {

@@ -1,4 +1,4 @@
-//! Names of attributes and their values.
+//! Completion of attribute names and values.
 
 use hafen_cib::Element;
 use hafen_cib::catalogue::{CLUSTER, Described, FENCING, PRIMITIVE, Values};
@@ -21,7 +21,7 @@ const CLONE: &[(&str, &str)] = &[
 ];
 const BOOLEAN: &[&str] = &["true", "false"];
 
-/// `NAME=` of names not yet given since a word, or `NAME=VALUE` once the name is there.
+/// Offers `NAME=` for each name not used from word `since` on, or `NAME=VALUE` once the name is typed.
 pub(super) fn described(place: &mut Place<'_>, since: usize, table: &[Described]) {
     let values = |found: &Described| -> Vec<String> {
         let words = if found.values == Values::Boolean { BOOLEAN } else { found.values.choices() };
@@ -34,7 +34,7 @@ pub(super) fn described(place: &mut Place<'_>, since: usize, table: &[Described]
     }
 }
 
-/// One name, and its values if they are known.
+/// Offers `NAME=`, or its known values once the name is typed.
 pub(super) fn named(place: &mut Place<'_>, since: usize, name: &str, about: &str, values: &[String]) {
     if place.given_since(since, name) {
         return;
@@ -47,7 +47,7 @@ pub(super) fn named(place: &mut Place<'_>, since: usize, name: &str, about: &str
     }
 }
 
-/// Names whose values are checked: only whole pairs are offered.
+/// Offers only complete pairs. For names whose values the parser validates.
 pub(super) fn pairs(place: &mut Place<'_>, name: &str, values: &[&str], about: &str) {
     if !place.given_since(1, name) {
         place.offer(values.iter().map(|value| (format!("{name}={value}"), about.to_string())));
@@ -70,7 +70,7 @@ pub(super) fn meta(place: &mut Place<'_>, since: usize, of_clone: bool) {
     described(place, since, PRIMITIVE);
 }
 
-/// The parameters of an agent; required ones first.
+/// Offers the parameters of an agent, required ones first.
 pub(super) fn parameters(place: &mut Place<'_>, since: usize, agent: &str) {
     if let Some(metadata) = place.catalogue.metadata(agent) {
         let (required, others): (Vec<&Parameter>, Vec<&Parameter>) =
@@ -94,7 +94,7 @@ pub(super) fn parameters(place: &mut Place<'_>, since: usize, agent: &str) {
     }
 }
 
-/// The actions of an agent, with what it suggests, or the usual ones.
+/// Offers an agent's actions with their suggested timeouts, or the usual actions if its metadata is unknown.
 pub(super) fn actions(place: &mut Place<'_>, agent: &str) {
     let Some(metadata) = place.catalogue.metadata(agent) else {
         place.keywords(crate::grammar::OPERATIONS, "an action");
@@ -111,7 +111,7 @@ pub(super) fn actions(place: &mut Place<'_>, agent: &str) {
     place.offer(own.map(|action| (action.name.clone(), about(action.timeout_ms))).collect::<Vec<_>>());
 }
 
-/// Attributes of an operation, with the values of those that have few.
+/// Offers the attributes of an operation, with values for those that have few.
 pub(super) fn operation(place: &mut Place<'_>, since: usize, metadata: Option<&AgentMetadata>) {
     let action = place.words.get(since).and_then(|word| metadata?.action(&word.text));
     let seconds = |time: Option<u64>| time.map(|time| format!("{}s", time / 1000));
@@ -133,7 +133,7 @@ pub(super) fn operation(place: &mut Place<'_>, since: usize, metadata: Option<&A
     }
 }
 
-/// Names that lists of this kind in the configuration have.
+/// Offers the names that the configuration already uses in the `list` children of `holder` elements.
 pub(super) fn used(place: &mut Place<'_>, since: usize, holder: &str, list: &str) {
     let holders = place.cib.configuration().into_iter().flat_map(Element::descendants);
     let mut names: Vec<&str> = holders

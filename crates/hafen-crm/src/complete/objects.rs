@@ -1,4 +1,4 @@
-//! What can stand in each statement.
+//! Completion for each kind of statement.
 
 use hafen_cib::Element;
 
@@ -36,7 +36,7 @@ pub(super) fn statement(place: &mut Place<'_>, word: &str) {
     }
 }
 
-/// Objects of the kind that the statement makes: it may be about one of these.
+/// Offers the existing objects of the statement's kind, because it may redefine one.
 fn first(place: &mut Place<'_>, word: &str) {
     let own = |found: Element<'_>| match (word, found.name()) {
         ("ms" | "master", "clone" | "master") => true,
@@ -49,7 +49,7 @@ fn first(place: &mut Place<'_>, word: &str) {
     }
 }
 
-/// Names of nodes, with something behind.
+/// Offers node names, with the suffix `behind`.
 pub(super) fn nodes(place: &mut Place<'_>, behind: &str, which: impl Fn(&str) -> bool) {
     let names: Vec<(String, String)> = place
         .cib
@@ -61,7 +61,7 @@ pub(super) fn nodes(place: &mut Place<'_>, behind: &str, which: impl Fn(&str) ->
     place.alike(names);
 }
 
-/// Names of objects, with something before.
+/// Offers object IDs, with the prefix `before`.
 fn objects(place: &mut Place<'_>, before: &str, which: impl Fn(Element<'_>) -> bool) {
     let all = crate::show::objects(place.cib);
     let elements = all.iter().filter_map(|object| object.elements().first().copied());
@@ -96,7 +96,7 @@ fn node(place: &mut Place<'_>) {
     sections(place, "node", 2);
 }
 
-/// The last word that begins a section, and where it stands.
+/// Returns the last section keyword and its index.
 fn section<'p>(place: &Place<'p>, from: usize, word: &str) -> Option<(&'p str, usize)> {
     let known = find(word).map_or(&[][..], |word| word.sections);
     let words = place.words.iter().enumerate().skip(from).rev();
@@ -122,7 +122,7 @@ fn primitive(place: &mut Place<'_>, word: &str) {
         0 | 1 => return,
         2 => {
             place.alike(place.catalogue.agents());
-            // The usual short form.
+            // Also offer the usual short form, without `ocf:heartbeat:`.
             let short: Vec<(String, String)> = place
                 .catalogue
                 .agents()
@@ -161,7 +161,7 @@ fn primitive(place: &mut Place<'_>, word: &str) {
     sections(place, word, 3);
 }
 
-/// What a list has, or the rule that is open in it.
+/// Completes the list's unfinished rule if it has one, and otherwise calls `offer`.
 fn in_list<'p>(place: &mut Place<'p>, since: usize, offer: impl FnOnce(&mut Place<'p>)) {
     let ruled = place.words.iter().rposition(|word| word.is("rule")).filter(|at| *at > since);
     let in_rule = ruled.is_some_and(|at| rule(place, at));
@@ -173,7 +173,7 @@ fn in_list<'p>(place: &mut Place<'p>, since: usize, offer: impl FnOnce(&mut Plac
     }
 }
 
-/// The agent with its class and provider, a template's for what is made of that.
+/// Returns the agent with its class and provider. For `@TEMPLATE`, returns the template's agent.
 fn full_agent(place: &Place<'_>, said: &str) -> String {
     let of = |element: Element<'_>| {
         let part = |name: &str| element.attribute(name);
@@ -245,7 +245,7 @@ fn bundle(place: &mut Place<'_>) {
     place.keywords(&sections, "begins a part of the statement");
 }
 
-/// Resources, and after a colon what they do.
+/// Offers resources, or after a colon their roles or actions.
 fn members(place: &mut Place<'_>, suffixes: &[&str]) {
     if let Some((id, _)) = place.part.split_once(':') {
         let head = id.to_string();

@@ -1,4 +1,4 @@
-//! Rules: where in an expression the cursor is.
+//! Completion inside rule expressions.
 
 use super::Place;
 use super::objects::nodes;
@@ -16,7 +16,7 @@ const BUILT_IN: &[(&str, &str)] = &[
     ("#role", "the role of the resource"),
 ];
 
-/// What stands at the cursor, `start` words after which `rule` stands. `false` if the rule may be over there.
+/// Offers candidates inside the rule whose keyword is at index `start`. Returns `false` if the rule may end at the cursor.
 pub(super) fn rule(place: &mut Place<'_>, start: usize) -> bool {
     let words: Vec<&str> = place.words.iter().skip(start + 1).map(|word| word.text.as_str()).collect();
     let head = words.iter().take_while(|word| word.starts_with('$') || score_word(word).is_some()).count();
@@ -53,7 +53,7 @@ pub(super) fn rule(place: &mut Place<'_>, start: usize) -> bool {
     true
 }
 
-/// How many words the first expression takes, and whether it can end there.
+/// Returns the number of words in the first expression, and whether it is complete.
 fn expression(words: &[&str]) -> (usize, bool) {
     let needed = match words.first() {
         Some(&"defined" | &"not_defined") => 2,

@@ -1,4 +1,4 @@
-//! Access control.
+//! Parses ACL statements.
 
 use super::resources::describe;
 use super::{Body, Cursor, Parsed};
@@ -29,7 +29,7 @@ pub(crate) fn rights(cursor: &mut Cursor<'_>, word: &str) -> Parsed<Body> {
             let new = Draft::new("acl_permission", Id::Made(String::new()), word.span);
             permission(cursor, new.with("kind", word.text.as_str()), ["reference", "object-type"])?
         };
-        // One right is to one thing: a reference and a type are two.
+        // A permission has one target, so split a reference plus a type into two permissions.
         let mut right = right;
         if right.get("object-type").is_some()
             && let Some(at) = right.attributes.iter().position(|(name, _)| name == "reference")
@@ -46,7 +46,7 @@ pub(crate) fn rights(cursor: &mut Cursor<'_>, word: &str) -> Parsed<Body> {
     Ok((Some(name), draft))
 }
 
-/// What a right is to: `[reference, type]` are the names of the attributes.
+/// Parses the target of a permission. `names` has the attribute names for a reference and for a type.
 fn permission(cursor: &mut Cursor<'_>, mut draft: Draft, names: [&str; 2]) -> Parsed<Draft> {
     let [reference, kind] = names;
     let start = cursor.span();
@@ -85,7 +85,7 @@ pub(crate) fn target(cursor: &mut Cursor<'_>, word: &str) -> Parsed<Body> {
     let first = cursor.need("a name")?;
     let mut draft = Draft::new(word, Id::Given(first.text.clone()), first.span);
     while let Some(role) = cursor.next() {
-        // The account's name, where it cannot be the ID.
+        // `name=` gives the account name if that is not a valid ID.
         if let Some(name) = role.text.strip_prefix("name=") {
             draft.set("name", name);
             continue;

@@ -1,4 +1,4 @@
-//! Alerts.
+//! Parses `alert` statements.
 
 use super::lists::list;
 use super::resources::describe;

@@ -1,4 +1,4 @@
-//! Bundles.
+//! Parses `bundle` statements.
 
 use super::lists::list;
 use super::resources::describe;

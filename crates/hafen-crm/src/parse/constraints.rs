@@ -1,4 +1,4 @@
-//! Constraints, tags and the order of fencing.
+//! Parses constraints, tags and the fencing topology.
 
 use super::rules::{rule, score, score_word};
 use super::sets::{Suffix, sets};
@@ -51,7 +51,7 @@ pub(crate) fn location(cursor: &mut Cursor<'_>) -> Parsed<Body> {
     Ok((Some(name), draft))
 }
 
-/// The resource, the pattern or the set that a location is about.
+/// Parses the resource, pattern or set that a location constraint applies to.
 fn located(cursor: &mut Cursor<'_>, draft: &mut Draft) -> Parsed<()> {
     let word = cursor.need("a resource")?;
     if let Some(pattern) = word.text.strip_prefix('/') {
@@ -97,7 +97,7 @@ pub(crate) fn colocation(cursor: &mut Cursor<'_>) -> Parsed<Body> {
         .map(|draft| (Some(name), draft))
 }
 
-/// Two resources are attributes of the constraint; more are sets.
+/// Stores two plain resources as attributes of the constraint, and anything else as resource sets.
 fn two_or_sets(
     cursor: &mut Cursor<'_>,
     mut draft: Draft,
@@ -201,7 +201,7 @@ pub(crate) fn tag(cursor: &mut Cursor<'_>) -> Parsed<Body> {
     Ok((Some((id.to_string(), word.span)), draft))
 }
 
-/// Levels of fencing. Those without a target are for every node; which these are is known when they are applied.
+/// Parses fencing levels. Levels without a target are expanded to all nodes when the statement is applied.
 pub(crate) fn fencing(cursor: &mut Cursor<'_>) -> Parsed<Body> {
     let mut topology = Draft::new("fencing-topology", Id::None, cursor.span());
     let mut target: Vec<(&str, String)> = Vec::new();

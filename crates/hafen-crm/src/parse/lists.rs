@@ -6,7 +6,7 @@ use crate::draft::{Draft, Id};
 use crate::statement::Kind;
 use crate::text::{Span, Word};
 
-/// The tag of the list that a word begins.
+/// Returns the element name of the list that a section keyword begins.
 pub(crate) fn tag(section: &str) -> &'static str {
     match section {
         "meta" | "op_meta" => "meta_attributes",
@@ -15,7 +15,7 @@ pub(crate) fn tag(section: &str) -> &'static str {
     }
 }
 
-/// A list, up to a word that begins another section.
+/// Parses a list, up to a keyword in `stop`.
 pub(crate) fn list(cursor: &mut Cursor<'_>, section: &str, stop: &[&str]) -> Parsed<Draft> {
     let name = tag(section);
     let span = cursor.span();
@@ -45,7 +45,7 @@ pub(crate) fn list(cursor: &mut Cursor<'_>, section: &str, stop: &[&str]) -> Par
     Ok(list)
 }
 
-/// Values, up to the end or a keyword.
+/// Parses pairs, up to a keyword or the end of the statement.
 pub(crate) fn pairs(cursor: &mut Cursor<'_>, list: &mut Draft, stop: &[&str]) -> Parsed<()> {
     while let Some(word) = cursor.peek() {
         if word.equals.is_none() && (stop.contains(&word.text.as_str()) && !word.quoted || word.is("rule")) {
@@ -91,7 +91,7 @@ fn pair(word: &Word) -> Option<Draft> {
     fine.then(|| Draft::new("nvpair", id, word.span).with("name", name).with("value", value))
 }
 
-/// Of an option that is named twice the last value counts, at the place of the first.
+/// Merges options that are given twice: the last value wins, at the position of the first.
 fn last_counts(set: &mut Draft) {
     let mut kept: Vec<Draft> = Vec::new();
     for child in set.children.drain(..) {

@@ -1,4 +1,4 @@
-//! Words to statements: a parser by hand, one function for each part of the grammar.
+//! Hand-written parser from words to statements, with one function for each part of the grammar.
 
 mod access;
 mod alerts;
@@ -22,7 +22,7 @@ use crate::grammar::{self, WORDS};
 use crate::statement::{Kind, Reference, Statement};
 use crate::text::{self, Line, Span, TEXT_BYTES_MAXIMUM, Word};
 
-/// A mistake was found; it is in the list already.
+/// Marks a parse failure. Its diagnostic is already recorded.
 pub(crate) struct Failed;
 
 type Parsed<T> = Result<T, Failed>;
@@ -36,7 +36,7 @@ pub(crate) struct Cursor<'p> {
     references: Vec<Reference>,
 }
 
-/// Parse a text: all of its statements, or all of its mistakes.
+/// Parses a text. Returns all its statements, or all its errors.
 pub fn parse(text: &str) -> Result<Vec<Statement>, Vec<Diagnostic>> {
     if text.len() > TEXT_BYTES_MAXIMUM {
         let message = format!("the text has more than {TEXT_BYTES_MAXIMUM} bytes");
@@ -68,7 +68,7 @@ pub fn parse(text: &str) -> Result<Vec<Statement>, Vec<Diagnostic>> {
     if problems.is_empty() { Ok(statements) } else { Err(problems) }
 }
 
-/// Options may be set, and monitors added, by several statements.
+/// Whether an ID may occur in only one statement with this keyword. Options, monitors and fencing levels may be repeated.
 fn is_unique(word: &str) -> bool {
     !matches!(word, "property" | "rsc_defaults" | "op_defaults" | "monitor" | "fencing_topology")
 }
@@ -99,7 +99,7 @@ fn statement(line: &Line, problems: &mut Vec<Diagnostic>) -> Option<Statement> {
     Some(Statement { word, span: line.span, name, draft, references: cursor.references })
 }
 
-/// The object's name, and what is made.
+/// The object's name with its position, and the element to create.
 type Body = (Option<(String, Span)>, Draft);
 
 fn body(cursor: &mut Cursor<'_>, word: &str) -> Parsed<Body> {
@@ -130,7 +130,7 @@ fn xml(cursor: &mut Cursor<'_>) -> Parsed<Body> {
         Err(error) => return cursor.fail_at(word.span, format!("this is not XML: {error}"), &[]),
     };
     let element = document.root();
-    // Two sections hold sets of the same tag: these are written with their section.
+    // Both sections hold sets with the same element name, so these sets are written with their section.
     if matches!(element.name(), "rsc_defaults" | "op_defaults") {
         return Ok((None, Draft::of_element(element, word.span)));
     }
@@ -159,19 +159,19 @@ impl<'p> Cursor<'p> {
         Some(word)
     }
 
-    /// Step over a keyword.
+    /// Consumes the next word if it is this keyword.
     pub(crate) fn take(&mut self, keyword: &str) -> bool {
         let found = self.peek().is_some_and(|word| word.is(keyword));
         self.at += usize::from(found);
         found
     }
 
-    /// The next word is one of these.
+    /// Whether the next word is one of these keywords.
     pub(crate) fn at_any(&self, keywords: &[&str]) -> bool {
         self.peek().is_some_and(|word| !word.quoted && keywords.contains(&word.text.as_str()))
     }
 
-    /// Where the next word is, or the statement's end.
+    /// Returns the span of the next word, or of the end of the statement.
     pub(crate) fn span(&self) -> Span {
         self.peek().map_or(self.end, |word| word.span)
     }
@@ -195,7 +195,7 @@ impl<'p> Cursor<'p> {
         Err(Failed)
     }
 
-    /// A word that must be there.
+    /// Consumes a required word. `what` describes it in the error message.
     pub(crate) fn need(&mut self, what: &str) -> Parsed<&'p Word> {
         match self.next() {
             Some(word) => Ok(word),
@@ -203,7 +203,7 @@ impl<'p> Cursor<'p> {
         }
     }
 
-    /// The name of an object: a name of XML without a colon.
+    /// Consumes an object ID, which is an XML name without a colon.
     pub(crate) fn name(&mut self, what: &str) -> Parsed<(String, Span)> {
         let word = self.need(what)?;
         if !is_id(&word.text) {
@@ -216,12 +216,12 @@ impl<'p> Cursor<'p> {
         Ok((word.text.clone(), word.span))
     }
 
-    /// The name of something that must exist.
+    /// Records a reference to an object that must exist.
     pub(crate) fn refer(&mut self, id: &str, kind: Kind, span: Span) {
         self.references.push(Reference { id: id.to_string(), kind, span });
     }
 
-    /// Take `name=value` pairs of this name away, wherever they come next.
+    /// Consumes the next word if it is `name=value` with this name, and returns the value.
     pub(crate) fn take_pair(&mut self, name: &str) -> Option<&'p str> {
         let (found, value) = self.peek()?.pair()?;
         if found != name {
@@ -232,7 +232,7 @@ impl<'p> Cursor<'p> {
     }
 }
 
-/// Whether a text can be an id.
+/// Whether a text is a valid ID.
 pub(crate) fn is_id(text: &str) -> bool {
     let first = text.chars().next();
     first.is_some_and(|char| char.is_alphabetic() || char == '_')

@@ -1,4 +1,4 @@
-//! Nodes, primitives, templates, groups and clones.
+//! Parses nodes, primitives, templates, groups and clones.
 
 use std::collections::BTreeSet;
 
@@ -27,14 +27,14 @@ pub(crate) fn node(cursor: &mut Cursor<'_>) -> Parsed<Body> {
     if uname.is_empty() || uname.contains('=') {
         return cursor.fail_at(word.span, format!("`{uname}` is not a name of a node"), &[]);
     }
-    // Without an id the statement is about the node of that name; a new one gets its name as its id.
+    // Without an ID, the statement refers to the node with this name. A new node gets its name as ID.
     let id = id.map_or(Id::None, Id::Given);
     let mut draft = Draft::new("node", id, word.span).with("uname", uname);
     if let Some(kind) = kind {
         draft.set("type", kind);
     }
     describe(cursor, &mut draft);
-    // The first pairs are attributes, with the word for them or without.
+    // Leading pairs are attributes, even without the keyword.
     if cursor.peek().is_some_and(|word| word.text.contains('=')) {
         draft.children.push(list(cursor, "attributes", &["attributes", "utilization"])?);
     }

@@ -4,7 +4,7 @@ use super::{Cursor, Parsed};
 use crate::draft::{Draft, Id};
 use crate::grammar::{COMPARISONS, DATE_OPERATIONS, DATE_PARTS, ROLES, VALUE_TYPES, in_any_case};
 
-/// A score as it is kept in the CIB; `None` if the text is none.
+/// Returns a score in the form that the CIB stores, or `None` if the text is not a score.
 pub(crate) fn score(text: &str) -> Option<String> {
     let (sign, rest) = match text.strip_prefix(['-', '+']) {
         Some(rest) => (&text[..1], rest),
@@ -17,12 +17,12 @@ pub(crate) fn score(text: &str) -> Option<String> {
         .then(|| text.to_string())
 }
 
-/// A word `SCORE:`.
+/// Parses a word of the form `SCORE:`.
 pub(crate) fn score_word(text: &str) -> Option<String> {
     score(text.strip_suffix(':')?)
 }
 
-/// A rule; `take("rule")` was done. Without a score it counts as infinite.
+/// Parses a rule after its keyword. The default score is `INFINITY`.
 pub(crate) fn rule(cursor: &mut Cursor<'_>) -> Parsed<Draft> {
     let span = cursor.span();
     let mut rule = Draft::new("rule", Id::Made("rule".into()), span);

@@ -1,4 +1,4 @@
-//! Sets of resources: `A B ( C D ) [ E F ]`, each with a role or an action, and what they say of themselves.
+//! Parses resource sets such as `A B ( C D ) [ E F ]`, with their roles or actions and their attributes.
 
 use super::{Cursor, Parsed};
 use crate::draft::{Draft, Id};
@@ -6,7 +6,7 @@ use crate::grammar::in_any_case;
 use crate::statement::Kind;
 use crate::text::Span;
 
-/// What stands after the colon of a member, and in which attribute of a set it is kept.
+/// The suffixes allowed after a member's colon, and the set attribute that stores them.
 #[derive(Clone, Copy)]
 pub(crate) struct Suffix {
     pub(crate) attribute: &'static str,
@@ -19,14 +19,14 @@ pub(crate) struct Member {
     pub(crate) suffix: Option<String>,
 }
 
-/// Sets as they are read, and whether they can be written without sets.
+/// Parsed resource sets, and their form without sets if they have one.
 pub(crate) struct Sets {
     pub(crate) sets: Vec<Draft>,
     /// All members, if there is no bracket and no attribute.
     pub(crate) plain: Option<Vec<Member>>,
 }
 
-/// A piece of a word: brackets may stick to names.
+/// Part of a word. Brackets may be written without a space next to a name.
 enum Piece<'w> {
     Open(char),
     Close(char),
@@ -48,17 +48,18 @@ fn pieces(text: &str) -> Vec<Piece<'_>> {
     pieces
 }
 
-/// Members within brackets or between them, of one set for each suffix. What it says of itself holds from there on.
+/// A sequence of members inside brackets, or between bracketed parts. A new set begins whenever the suffix changes. An attribute
+/// applies to the current set and the run's later sets.
 #[derive(Default)]
 struct Run {
-    /// The first of its sets.
+    /// Index of the run's first set.
     start: usize,
     require_all: Option<bool>,
     sequential: Option<bool>,
 }
 
 impl Run {
-    /// What is so anyway is not written.
+    /// Writes the run's attributes to a set, omitting default values.
     fn mark(&self, set: &mut Draft) {
         for (name, value) in [("sequential", self.sequential), ("require-all", self.require_all)] {
             set.attributes.retain(|(known, _)| known != name);
@@ -78,10 +79,10 @@ struct Reading {
     run: Run,
 }
 
-/// The word that makes a set of what would be two resources.
+/// The keyword that forces a set where two plain resources would otherwise be stored.
 pub(crate) const SET: &str = "_rsc_set_";
 
-/// Sets up to the end of the statement, or to an attribute that is not theirs.
+/// Parses sets, up to the word `end`, the end of the statement, or an attribute that does not belong to a set.
 pub(crate) fn sets(cursor: &mut Cursor<'_>, suffix: Suffix, end: &str) -> Parsed<Sets> {
     let plain = !cursor.take(SET);
     let mut reading =
@@ -117,7 +118,7 @@ fn closing(bracket: char) -> &'static str {
 }
 
 impl Reading {
-    /// What the members that are being read say of themselves.
+    /// Applies `sequential` or `require-all` to the current run.
     fn attribute(&mut self, cursor: &mut Cursor<'_>, name: &str, value: &str) -> Parsed<()> {
         let Some(value) = hafen_cib::values::parse_boolean(value) else {
             return cursor.fail(format!("`{value}` is neither true nor false"), &["true", "false"]);

@@ -1,4 +1,4 @@
-//! Whether a text makes an object as it is.
+//! Checks that the text written for an object reproduces that object.
 
 use hafen_cib::Element;
 
@@ -6,7 +6,7 @@ use super::lists::is_default_type;
 use super::{Context, Object};
 use crate::draft::{Draft, Id, MEMBER};
 
-/// The text, read, makes the object's elements. Ids that the text does not give may be any that nothing refers to.
+/// Whether parsing `text` gives the object's elements. An ID that the text omits may differ if nothing refers to it.
 pub(crate) fn makes_the_same(text: &str, object: &Object<'_>, context: &Context) -> bool {
     let Ok(mut statements) = crate::parse(text) else { return false };
     let [statement] = statements.as_mut_slice() else { return false };
@@ -64,7 +64,7 @@ fn same(draft: &Draft, element: Element<'_>, context: &Context, any_id: bool) ->
     same_children(draft, element, context)
 }
 
-/// The id that the text makes, where it is free.
+/// Whether `id` is the ID that the draft would generate if it were free.
 fn id_is_made(draft: &Draft, element: Element<'_>, id: &str) -> bool {
     let Id::Made(words) = &draft.id else { return false };
     let above = element.parent().and_then(Element::id).unwrap_or("");
@@ -72,7 +72,7 @@ fn id_is_made(draft: &Draft, element: Element<'_>, id: &str) -> bool {
 }
 
 fn same_children(draft: &Draft, element: Element<'_>, context: &Context) -> bool {
-    // Text and comments inside are not kept by words.
+    // The crm syntax cannot express text content.
     if !element.text().trim().is_empty() {
         return false;
     }
@@ -85,7 +85,7 @@ fn same_children(draft: &Draft, element: Element<'_>, context: &Context) -> bool
     if !crate::apply::is_resource(element) && draft.name != "alert" {
         return pairs(&ours, &theirs);
     }
-    // Where members and lists stand among each other does not matter; their own order does.
+    // Members and lists may be interleaved in any way. Only the order within each kind matters.
     let split_ours = |member: bool| {
         ours.iter().copied().filter(|child| (child.name == MEMBER) == member).collect::<Vec<_>>()
     };
@@ -95,7 +95,7 @@ fn same_children(draft: &Draft, element: Element<'_>, context: &Context) -> bool
     pairs(&split_ours(true), &split_theirs(true)) && pairs(&split_ours(false), &split_theirs(false))
 }
 
-/// Levels: each is said once, whatever their order.
+/// Whether the draft has the same fencing levels as the object, in any order.
 fn same_levels(draft: &Draft, object: &Object<'_>, context: &Context) -> bool {
     let levels = crate::options::levels(draft, &context.nodes);
     let mut ours: Vec<Vec<(&str, &str)>> = Vec::new();

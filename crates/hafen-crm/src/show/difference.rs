@@ -1,4 +1,4 @@
-//! How two configurations differ, in the language's words.
+//! The difference between two configurations, in crm syntax.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use hafen_cib::Cib;
 
 use super::{Context, Filter, Object, objects, show};
 
-/// A statement: the words that name its object, and its lines.
+/// A formatted statement. `name` has the leading words that identify its object.
 struct Told {
     name: String,
     comments: Vec<String>,
@@ -14,20 +14,20 @@ struct Told {
 }
 
 impl Told {
-    /// What to say of it where the other configuration has nothing of that name.
+    /// Returns all lines, comments first. Used for a new or deleted object.
     fn all(&self) -> impl Iterator<Item = &String> {
         self.comments.iter().chain(&self.lines)
     }
 
-    /// The same, with what it belongs to first.
+    /// Returns all lines, with the statement's first line before the comments.
     fn by_head(&self) -> Vec<String> {
         let (head, rest) = self.lines.split_at(self.lines.len().min(1));
         [head, &self.comments, rest].concat()
     }
 }
 
-/// What another configuration says otherwise: a line with `-` is gone, one with `+` is new, and one with neither says what they
-/// belong to. Empty where both say the same.
+/// Returns a line diff of two configurations, empty if they are equal. `-` marks a removed line and `+` an added one. An unmarked
+/// line names the object that they belong to.
 #[must_use]
 pub fn difference(before: &Cib, after: &Cib) -> String {
     let told = |cib: &Cib| statements(&show(cib, &Filter::default()));
@@ -47,16 +47,16 @@ pub fn difference(before: &Cib, after: &Cib) -> String {
     text
 }
 
-/// Which objects another configuration has otherwise.
+/// The objects in which two configurations differ.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Changes {
-    /// The ids of those that are new or say something else.
+    /// IDs of new and modified objects.
     pub changed: Vec<String>,
-    /// Those that are gone: the words of their statements, and their ids.
+    /// Deleted objects, as (statement keyword, ID).
     pub deleted: Vec<(&'static str, String)>,
 }
 
-/// What changed from one configuration to another, object by object, as the language counts them.
+/// Compares two configurations object by object.
 #[must_use]
 pub fn changes(before: &Cib, after: &Cib) -> Changes {
     let told = |cib: &Cib| -> BTreeMap<(&'static str, String), String> {
@@ -79,14 +79,14 @@ fn add(text: &mut String, mark: char, line: &str) {
     text.push('\n');
 }
 
-/// Tells the lines that one has and the other has not, after the first one, which says what they belong to.
+/// Writes the lines that only one version has, below the first line, which names the object.
 fn changed(text: &mut String, old: &[String], new: &[String]) {
     let only = |these: &[String], others: &[String]| -> Vec<String> {
         these.iter().filter(|line| !others.contains(line)).cloned().collect()
     };
     let (mut gone, mut come) = (only(old, new), only(new, old));
     if gone.is_empty() && come.is_empty() {
-        // They stand in another order.
+        // Only the order of the lines differs.
         (gone, come) = (old.to_vec(), new.to_vec());
     }
     if let (Some(head), Some(first)) = (new.first(), old.first())
@@ -99,7 +99,7 @@ fn changed(text: &mut String, old: &[String], new: &[String]) {
     come.iter().for_each(|line| add(text, '+', line));
 }
 
-/// Takes a text apart into statements, each of which goes on after a `\\` at the end of a line.
+/// Splits a text into statements. A `\` at the end of a line continues the statement.
 fn statements(text: &str) -> Vec<Told> {
     let mut found: Vec<Told> = Vec::new();
     let mut goes_on = false;
@@ -113,7 +113,7 @@ fn statements(text: &str) -> Vec<Told> {
         match found.last_mut().filter(|_| goes_on) {
             Some(told) => told.lines.push(written),
             None => {
-                // An element is named by its third word, its id.
+                // The ID of an `xml` statement is its third word.
                 let count = if written.starts_with("xml ") { 3 } else { 2 };
                 let name = written.split_whitespace().take(count).collect::<Vec<_>>().join(" ");
                 found.push(Told { name, comments: std::mem::take(&mut comments), lines: vec![written] });

@@ -1,4 +1,4 @@
-//! What of a configuration is shown.
+//! Selects the objects to show, and the values to hide.
 
 use std::collections::BTreeSet;
 
@@ -6,13 +6,13 @@ use hafen_cib::{Cib, Element};
 
 use super::Object;
 
-/// What stands for a hidden value.
+/// Placeholder for a hidden value.
 pub(crate) const HIDDEN: &str = "******";
 
 /// Which objects are shown, and which values are hidden.
 #[derive(Debug, Clone, Default)]
 pub struct Filter {
-    /// Any of these, each a conjunction; none lets all through.
+    /// Alternatives, each a list of terms that must all match. Empty matches everything.
     terms: Vec<Vec<Term>>,
     obscured: Vec<String>,
 }
@@ -25,12 +25,13 @@ enum Term {
     Related(String),
 }
 
-/// A filter that cannot be read.
+/// Error of parsing a filter.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FilterError(pub String);
 
 impl Filter {
-    /// Read `ID` (with `*` and `?` for several), `type:WORD`, `tag:ID`, `related:ID|AGENT` and `obscure:PATTERN`, with `and` between those that must all hold.
+    /// Parses `ID` (with the wildcards `*` and `?`), `type:WORD`, `tag:ID`, `related:ID|AGENT` and `obscure:PATTERN`. Terms
+    /// joined by `and` must all match.
     pub fn parse<'w>(words: impl IntoIterator<Item = &'w str>) -> Result<Filter, FilterError> {
         let mut filter = Filter::default();
         let mut joined = false;
@@ -68,19 +69,19 @@ impl Filter {
         Ok(filter)
     }
 
-    /// Lets these objects through, whatever their ids look like. Without any, it lets all through.
+    /// Creates a filter for these IDs, without parsing them as filter syntax. With no IDs, it matches everything.
     pub fn of_ids(ids: impl IntoIterator<Item = String>) -> Filter {
         Filter { terms: ids.into_iter().map(|id| vec![Term::Id(id)]).collect(), obscured: Vec::new() }
     }
 
-    /// Hide the values of names that match a pattern with `*` and `?`.
+    /// Hides the values whose names match a pattern with `*` and `?`.
     #[must_use]
     pub fn hiding(mut self, pattern: &str) -> Filter {
         self.obscured.push(pattern.to_string());
         self
     }
 
-    /// Whether it lets all objects through.
+    /// Whether the filter matches all objects.
     #[must_use]
     pub fn is_everything(&self) -> bool {
         self.terms.is_empty()
@@ -94,14 +95,14 @@ impl Filter {
         self.obscured.iter().any(|pattern| matches(pattern, name))
     }
 
-    /// What the terms are about in a CIB.
+    /// Resolves the terms against a CIB.
     pub(crate) fn over<'f>(&'f self, cib: &'f Cib) -> Chosen<'f> {
         let ready = |all: &'f Vec<Term>| all.iter().map(|term| term.over(cib)).collect();
         Chosen { terms: self.terms.iter().map(ready).collect() }
     }
 }
 
-/// The terms of a filter for one CIB.
+/// A filter's terms, resolved against one CIB.
 pub(crate) struct Chosen<'f> {
     terms: Vec<Vec<Ready<'f>>>,
 }
@@ -153,7 +154,7 @@ impl Ready<'_> {
     }
 }
 
-/// The object itself, or what refers to it.
+/// Whether the object is wanted, or is a constraint that refers to a wanted object.
 fn related(object: &Object<'_>, wanted: &dyn Fn(&str) -> bool) -> bool {
     if wanted(&object.id) {
         return true;
@@ -171,7 +172,7 @@ fn related(object: &Object<'_>, wanted: &dyn Fn(&str) -> bool) -> bool {
             })
 }
 
-/// Primitives whose agent, its class or its provider begins as it is said.
+/// Returns the primitives whose class or provider equals `what`, or whose agent name begins with it.
 fn agent_resources<'c>(what: &str, cib: &'c Cib) -> BTreeSet<&'c str> {
     let primitives = cib
         .resources()
@@ -191,13 +192,13 @@ fn agent_resources<'c>(what: &str, cib: &'c Cib) -> BTreeSet<&'c str> {
     if what.is_empty() { BTreeSet::new() } else { primitives.filter(fits).filter_map(Element::id).collect() }
 }
 
-/// Whether a word stands for several names.
+/// Whether a word contains wildcards.
 #[must_use]
 pub fn is_pattern(word: &str) -> bool {
     word.contains(['*', '?', '['])
 }
 
-/// Whether a name matches a pattern with `*`, `?` and `[...]`: in time of length by length at most.
+/// Whether a name matches a pattern with `*`, `?` and `[...]`. The time is at most proportional to the product of their lengths.
 #[must_use]
 pub fn matches(pattern: &str, name: &str) -> bool {
     let (pattern, name) = (parts(pattern), name.chars().collect::<Vec<_>>());
@@ -233,7 +234,7 @@ enum Part {
     /// `?`
     One,
     Letter(char),
-    /// Letters from one to another; or all others.
+    /// `[...]`: character ranges, or their complement.
     Range {
         ranges: Vec<(char, char)>,
         is_negated: bool,
@@ -260,7 +261,7 @@ fn parts(pattern: &str) -> Vec<Part> {
         parts.push(match letter {
             '*' => Part::Any,
             '?' => Part::One,
-            // A bracket that is not closed stands for itself, and one behind the first is a letter.
+            // An unclosed `[` is literal, and so is a `]` directly after the `[`.
             '[' => match rest.char_indices().skip(1).find(|(_, letter)| *letter == ']') {
                 Some((end, _)) => {
                     let inner = rest.get(..end).unwrap_or("");

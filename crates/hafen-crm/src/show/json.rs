@@ -27,7 +27,7 @@ struct Shown<'c> {
     objects: Vec<Entry<'c>>,
 }
 
-/// An object.
+/// An object of the configuration.
 #[derive(Serialize)]
 struct Entry<'c> {
     r#type: &'static str,
@@ -37,7 +37,7 @@ struct Entry<'c> {
     text: String,
 }
 
-/// What is in an element.
+/// The attributes and children of an element.
 #[derive(Serialize, Default)]
 struct Content<'c> {
     #[serde(skip_serializing_if = "Pairs::is_empty")]
@@ -61,7 +61,7 @@ struct Content<'c> {
 /// A set of values.
 type Set<'c> = Content<'c>;
 
-/// An element that has no place of its own.
+/// A child element that has no dedicated field in [`Content`].
 #[derive(Serialize)]
 struct Part<'c> {
     element: &'c str,
@@ -69,12 +69,11 @@ struct Part<'c> {
     content: Content<'c>,
 }
 
-/// The configuration, or what a filter lets through, as JSON: an object with the schema and the list of objects.
+/// Returns the objects that match the filter as JSON, together with the name of the schema.
 ///
-/// Each object has its `type` (the word of its statement), its `id` and its `text`: the statement, so that the texts of all
-/// objects, one after the other, make the same configuration again. What a program looks for is beside it: `attributes` of the
-/// element, sets of values as `params`, `meta` and `utilization` (lists, as there may be several, each with its `values`),
-/// `operations`, `members`, and any other element in `parts`.
+/// Each object has a `type` (its statement's keyword), an `id` and a `text` (the statement). The concatenated texts reproduce the
+/// configuration. The other fields are structured data: the element's `attributes`; `params`, `meta` and `utilization`, each a
+/// list of sets with their `values`; `operations`; `members`; and all other elements in `parts`.
 #[must_use]
 pub fn show_json(cib: &Cib, filter: &Filter) -> String {
     let context = Context::of(cib);
@@ -90,7 +89,7 @@ pub fn show_json(cib: &Cib, filter: &Filter) -> String {
     });
     let shown =
         Shown { schema: cib.root().attribute("validate-with").unwrap_or(""), objects: objects.collect() };
-    // Texts and names alone: nothing that JSON has no form for.
+    // The data has only strings, lists and maps, so serialization cannot fail.
     serde_json::to_string_pretty(&shown).map(|json| json + "\n").unwrap_or_default()
 }
 
@@ -98,7 +97,7 @@ fn of_object<'c>(object: &Object<'c>, filter: &Filter) -> Content<'c> {
     match object.elements.as_slice() {
         [element] => {
             let mut content = content(*element, filter);
-            // It is said already; but a node has an id beside its name.
+            // The entry already has the ID. A node keeps the attribute if it differs from its name.
             content.attributes.0.retain(|(name, value)| *name != "id" || *value != object.id);
             content
         }
@@ -141,7 +140,7 @@ fn content<'c>(element: Element<'c>, filter: &Filter) -> Content<'c> {
     content
 }
 
-/// A plain pair: one that refers to another has no value of its own.
+/// Returns the name and value of an `nvpair`. A pair that refers to another has no value, and gives `None`.
 fn pair(element: Element<'_>) -> Option<(&str, &str)> {
     let pair = (element.attribute("name")?, element.attribute("value")?);
     (element.name() == "nvpair").then_some(pair)
@@ -163,7 +162,7 @@ mod tests {
 
     fn shown(filter: &[&str]) -> (Value, String) {
         let mut cib = Cib::new();
-        // What the devices are is of no interest here.
+        // The type of the fence devices does not matter here.
         let text =
             format!("{TEXT}primitive x stonith:null\nprimitive y stonith:null\nprimitive z stonith:null\n");
         let statements = crate::parse(&text).expect("a text");

@@ -5,7 +5,7 @@ use hafen_cib::Element;
 use super::Context;
 use super::filter::{Filter, HIDDEN};
 
-/// A value, in quotes unless it is of letters, digits, `.`, `_` and `-` only.
+/// Quotes a value unless it consists only of letters, digits, `.`, `_` and `-`.
 pub(crate) fn quoted(value: &str) -> String {
     let plain = |char: char| char.is_ascii_alphanumeric() || "._-".contains(char);
     if !value.is_empty() && value.chars().all(plain) {
@@ -23,12 +23,12 @@ pub(crate) fn pair(name: &str, value: &str) -> String {
     format!("{name}={}", quoted(value))
 }
 
-/// `inf` for `INFINITY`.
+/// Abbreviates `INFINITY` to `inf`.
 pub(crate) fn score(score: &str) -> String {
     score.replace("INFINITY", "inf")
 }
 
-/// What a list says, in words.
+/// Formats the content of a list as words.
 pub(crate) fn words(list: Element<'_>, context: &Context, filter: &Filter) -> Vec<String> {
     let mut words = Vec::new();
     if let Some(id) = list.attribute("id-ref") {
@@ -38,7 +38,7 @@ pub(crate) fn words(list: Element<'_>, context: &Context, filter: &Filter) -> Ve
         words.push(format!("$id={id}"));
     }
     if let Some(text) = list.attribute("score") {
-        // Not `inf`: crmsh would take that as it is.
+        // Do not abbreviate to `inf`: crmsh would store that literally.
         words.push(format!("{text}:"));
     }
     for child in list.children() {
@@ -50,7 +50,7 @@ pub(crate) fn words(list: Element<'_>, context: &Context, filter: &Filter) -> Ve
     words
 }
 
-/// Whether the text would give this id anyway.
+/// Whether parsing the text would generate this ID anyway.
 fn is_made(list: Element<'_>, id: &str) -> bool {
     let above = list.parent().and_then(Element::id).unwrap_or("");
     id.strip_prefix(above).and_then(|rest| rest.strip_prefix('-')).is_some_and(|rest| rest == list.name())
@@ -114,7 +114,7 @@ fn expression(element: Element<'_>) -> String {
     format!("{attribute} {kind}{operation} {}", word(get("value")))
 }
 
-/// A value that stands alone: quotes only where they are needed.
+/// Formats a value that is not part of a pair, with quotes only if needed.
 fn word(value: &str) -> String {
     let needs = value.is_empty()
         || value.contains(|char: char| char.is_whitespace() || "\"'\\".contains(char))
@@ -122,7 +122,7 @@ fn word(value: &str) -> String {
     if needs { always_quoted(value) } else { value.to_string() }
 }
 
-/// Whether values are compared as this type anyway.
+/// Whether `kind` is the default comparison type for this operation.
 pub(crate) fn is_default_type(kind: &str, operation: &str) -> bool {
     kind == "string" && matches!(operation, "eq" | "ne")
 }

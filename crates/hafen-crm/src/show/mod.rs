@@ -1,4 +1,4 @@
-//! A CIB as text.
+//! Converts a CIB to crm text.
 
 mod compare;
 mod difference;
@@ -19,23 +19,23 @@ use crate::check::word_of;
 use crate::comments;
 use crate::grammar::WORDS;
 
-/// An object of the configuration, as the language counts them: the levels of fencing are one object.
+/// An object of the crm language. All fencing levels together are one object.
 #[derive(Clone)]
 pub struct Object<'c> {
-    /// The word that its statement begins with.
+    /// The keyword of its statement.
     pub word: &'static str,
-    /// Its name.
+    /// The ID, or the `uname` of a node.
     pub id: String,
     elements: Vec<Element<'c>>,
 }
 
-/// What an object's text depends on beside its elements.
+/// Facts about the whole CIB that affect an object's text.
 struct Context {
-    /// Unames of the configured nodes.
+    /// Names of the configured nodes.
     nodes: Vec<String>,
-    /// Ids that an `id-ref` names.
+    /// IDs that an `id-ref` refers to.
     referenced: BTreeSet<String>,
-    /// Rights are elements of their own.
+    /// Whether the schema has a separate element for each kind of ACL permission.
     old_rights: bool,
 }
 
@@ -57,7 +57,7 @@ pub fn objects(cib: &Cib) -> Vec<Object<'_>> {
     if !levels.is_empty() {
         found.push(Object { word: "fencing_topology", id: "fencing_topology".to_string(), elements: levels });
     }
-    // These stand among each other by their ids.
+    // These kinds share a rank, so they are sorted together by ID.
     let rank = |object: &Object<'_>| {
         let word = match object.word {
             "location" | "order" => "colocation",
@@ -67,18 +67,18 @@ pub fn objects(cib: &Cib) -> Vec<Object<'_>> {
         };
         WORDS.iter().position(|known| known.word == word)
     };
-    // Sets of options stay in their order: the first of two that say the same counts.
+    // Option sets keep their order, because the first set that has an option wins.
     let sorted = |object: &Object<'_>| match object.word {
         "property" | "rsc_defaults" | "op_defaults" => String::new(),
         "fencing_topology" => object.id.clone(),
-        // Nodes are in the order of their ids, which may be numbers.
+        // Nodes are sorted by their IDs, which may be numbers, and not by name.
         _ => object.elements.first().and_then(|element| element.id()).unwrap_or("").to_string(),
     };
     found.sort_by_key(|object| (rank(object), sorted(object)));
     found
 }
 
-/// The word of the statement for an element of a section.
+/// Returns the statement keyword for an element of a section.
 fn word(element: Element<'_>, section: &str) -> Option<&'static str> {
     let tag = match (element.name(), section) {
         ("meta_attributes", "rsc_defaults" | "op_defaults") => section,
@@ -88,7 +88,7 @@ fn word(element: Element<'_>, section: &str) -> Option<&'static str> {
     WORDS.iter().map(|word| word.word).find(|word| *word == tag)
 }
 
-/// An object and the resources inside of it, each an object of its own.
+/// Returns an object, followed by each resource inside it as a separate object.
 fn with_members<'c>(element: Element<'c>, word: &'static str) -> Vec<Object<'c>> {
     let id = if word == "node" { element.attribute("uname") } else { element.id() };
     let mut found = vec![Object { word, id: id.unwrap_or("").to_string(), elements: vec![element] }];
@@ -108,9 +108,9 @@ fn with_members<'c>(element: Element<'c>, word: &'static str) -> Vec<Object<'c>>
     found
 }
 
-/// The configuration, or what a filter lets through, as text that makes the same configuration again.
+/// Returns the objects that match the filter, as text that reproduces them.
 ///
-/// What the language has no words for is shown as `xml`: whether it has is tried out, by reading the text again.
+/// Each statement is verified by parsing it again. An object that the language cannot express is shown as `xml`.
 #[must_use]
 pub fn show(cib: &Cib, filter: &Filter) -> String {
     let context = Context::of(cib);
@@ -127,13 +127,13 @@ pub fn show(cib: &Cib, filter: &Filter) -> String {
     text
 }
 
-/// One object; nothing where there is none, or the language has no word for it.
+/// Returns the text of one object. It is empty if the object does not exist, or has no statement in the language.
 #[must_use]
 pub fn show_object(cib: &Cib, id: &str) -> String {
     Filter::parse([id]).map(|filter| show(cib, &filter)).unwrap_or_default()
 }
 
-/// The same as XML: a CIB that holds these objects alone, without its status.
+/// Like [`show`], but returns XML: a CIB with only these objects and no status.
 #[must_use]
 pub fn show_xml(cib: &Cib, filter: &Filter) -> String {
     let mut shown = Document::new("cib");
@@ -153,7 +153,7 @@ pub fn show_xml(cib: &Cib, filter: &Filter) -> String {
     };
     for object in &objects {
         for element in &object.elements {
-            // A member comes with its group or clone, or alone where that is not wanted.
+            // A member is already included in its group or clone if that is shown. Otherwise it is shown alone.
             let mut containers = std::iter::successors(element.parent(), |parent| parent.parent());
             if containers.any(is_shown) {
                 continue;
@@ -195,17 +195,16 @@ impl Context {
 }
 
 impl<'c> Object<'c> {
-    /// Its elements.
     #[must_use]
     pub fn elements(&self) -> &[Element<'c>] {
         &self.elements
     }
 
-    /// The comments that stand before its statement.
+    /// Returns the comments that precede the object's statement.
     pub(crate) fn comments(&self) -> Vec<String> {
         let element = self.elements.first().copied();
         let holder = element.map(|element| match self.word {
-            // The levels are one object: their section has its comments.
+            // All levels form one object, whose comments are stored in the section.
             "fencing_topology" => element.parent().unwrap_or(element),
             _ => element,
         });
@@ -220,7 +219,7 @@ impl<'c> Object<'c> {
         if filter.hides_values() { objects::text(self, context, filter) } else { plain }
     }
 
-    /// What has no words. Members are part of it, and so not shown twice.
+    /// Formats the object as `xml` statements, which include its members.
     fn xml(&self, filter: &Filter) -> String {
         let lines: Vec<String> = self.elements.iter().map(|element| obscured_xml(*element, filter)).collect();
         let statement = |xml: &String| {
@@ -237,7 +236,7 @@ impl<'c> Object<'c> {
     }
 }
 
-/// An element as XML, with hidden values.
+/// Returns an element as XML, with the filter's hidden values masked.
 fn obscured_xml(element: Element<'_>, filter: &Filter) -> String {
     if !filter.hides_values() {
         return element.to_xml();
@@ -249,7 +248,7 @@ fn obscured_xml(element: Element<'_>, filter: &Filter) -> String {
     holder.element(copy).to_xml()
 }
 
-/// Hides the values that the filter hides.
+/// Masks the values that the filter hides.
 fn obscure(document: &mut Document, top: NodeId, filter: &Filter) {
     let is_hidden = |pair: &Element<'_>| {
         pair.name() == "nvpair" && pair.attribute("name").is_some_and(|name| filter.hides(name))

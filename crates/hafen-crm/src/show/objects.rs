@@ -1,4 +1,4 @@
-//! The statement of each kind of object.
+//! Formats the statement for each kind of object.
 
 use std::collections::BTreeMap;
 
@@ -9,10 +9,10 @@ use super::lists::{always_quoted, nvpair, pair, quoted, rule, score, words};
 use super::{Context, Object};
 use crate::shortcuts;
 
-/// What continues a statement in a line of its own.
+/// Line continuation with indentation.
 const NEXT: &str = " \\\n\t";
 
-/// The object's statement. It may fall short of what the object is: the caller tries that out.
+/// Formats the object's statement. It may omit details of the object, which the caller checks.
 pub(crate) fn text(object: &Object<'_>, context: &Context, filter: &Filter) -> String {
     let Some(element) = object.elements.first().copied() else { return String::new() };
     let shower = Shower { context, filter };
@@ -119,7 +119,7 @@ impl Shower<'_> {
 
     fn operations(&self, operations: Element<'_>, parts: &mut Vec<String>) {
         if let Some(id) = operations.attribute("id-ref") {
-            // With two blanks, as crmsh writes it.
+            // Two spaces, as crmsh writes it.
             parts.push(format!("operations  $id-ref={id}"));
         } else if let Some(id) = operations.id() {
             parts.push(format!("operations $id={id}"));
@@ -162,7 +162,7 @@ impl Shower<'_> {
                     let mut part = name.to_string();
                     let attributes = pairs(child, &["id"]);
                     let (first, rest) = match name {
-                        // Only the first attribute of a container stands in its line.
+                        // Only a container's first attribute goes on the keyword's line.
                         "docker" | "podman" | "rkt" => attributes.split_at(attributes.len().min(1)),
                         _ => attributes.split_at(attributes.len()),
                     };
@@ -240,7 +240,7 @@ fn member(id: &str, suffix: Option<&str>) -> String {
     suffix.map_or_else(|| id.to_string(), |suffix| format!("{id}:{suffix}"))
 }
 
-/// Sets, with the brackets that say what they say.
+/// Formats resource sets, with brackets that express `sequential` and `require-all`.
 fn sets(element: Element<'_>, suffix: &str) -> String {
     let mut words = Vec::new();
     for set in element.children_named("resource_set") {
@@ -283,12 +283,12 @@ fn quoted_node(node: &str) -> String {
     if node.contains(char::is_whitespace) { quoted(node) } else { node.to_string() }
 }
 
-/// The sets, or the two resources with their suffixes.
+/// Formats a constraint's sets, or its two resources with their suffixes.
 fn two_or_sets(element: Element<'_>, names: [&str; 4], suffix: &str) -> String {
     let [one, one_suffix, other, other_suffix] = names;
     if element.child("resource_set").is_some() {
         let text = sets(element, suffix);
-        // So few members alone would be no set.
+        // Without the marker, so few members would not be parsed as a set.
         let few = text.split(' ').count() <= if other.is_empty() { 1 } else { 2 };
         return if few { format!("{} {text}", crate::parse::SET) } else { text };
     }
@@ -366,7 +366,7 @@ fn target(level: Element<'_>) -> String {
 }
 
 fn fencing(levels: &[Element<'_>], nodes: &[String]) -> String {
-    // In the order in which they come first.
+    // Targets are listed in order of first appearance.
     let mut places: BTreeMap<String, usize> = BTreeMap::new();
     let mut targets: Vec<(String, Vec<(usize, &str)>)> = Vec::new();
     for level in levels {
@@ -387,7 +387,7 @@ fn fencing(levels: &[Element<'_>], nodes: &[String]) -> String {
             (name, list.into_iter().map(|(_, devices)| devices).collect::<Vec<_>>().join(" "))
         })
         .collect();
-    // The same devices for every node need no targets.
+    // Omit the targets if every node has the same devices.
     let everywhere =
         lines.len() == nodes.len() && nodes.iter().all(|node| places.contains_key(&format!("{node}:")));
     if let Some((_, devices)) =

@@ -1,4 +1,4 @@
-//! What can stand at the cursor: in each context, and never a mistake.
+//! Tests completion: the candidates in each context, and that no candidate causes an error.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use hafen_cib::Cib;
 use hafen_cib::metadata::AgentMetadata;
 use hafen_crm::{Catalogue, Mode, apply, complete, parse};
 
-/// Two agents.
+/// A fixed catalogue of agents that share one set of metadata.
 struct Agents(BTreeMap<String, AgentMetadata>);
 
 const DUMMY: &str = r#"<resource-agent name="Dummy"><shortdesc lang="en">does nothing</shortdesc><parameters>
@@ -169,7 +169,7 @@ fn the_rest() {
     assert!(at("xml ").is_empty() && at("nonsense ").is_empty());
 }
 
-/// The mistakes that are told at a word.
+/// Returns the messages of the errors that overlap `start..end`.
 fn mistakes_at(cib: &Cib, text: &str, start: usize, end: usize) -> Vec<String> {
     let problems = match parse(text) {
         Ok(statements) => apply(&mut cib.clone(), &statements, Mode::Update).err().unwrap_or_default(),
@@ -191,7 +191,7 @@ fn no_candidate_makes_a_mistake() {
             for end in ends {
                 let before = line.get(..end).expect("a place");
                 let found = complete(before, &cib, &agents);
-                // Of many names one in some is tried.
+                // Of a long candidate list, try only a sample.
                 for candidate in found.candidates.iter().step_by(1 + found.candidates.len() / 6) {
                     let start = found.span.start;
                     let tail = match candidate.text.as_str() {

@@ -1,13 +1,13 @@
-//! Generated configurations, of which crmsh and we must make the same.
+//! Tests that crmsh and Hafen get the same result from generated configurations.
 //!
-//! A part of `./dev full`; `HAFEN_FIRST` is the first seed and `HAFEN_COUNT` how many there are. Fifty take some 25 s.
+//! Part of `./dev full`. `HAFEN_FIRST` is the first seed, and `HAFEN_COUNT` the number of seeds. Fifty take about 25 s.
 
 use crate::common::generate::Dialect;
 use crate::common::oracle::{Oracle, complaints};
 use crate::common::{EMPTY, difference, generate, make, shown, sorted};
 use hafen_cib::{Cib, Document};
 
-/// So many configurations go to one process: it takes its time to start.
+/// Number of configurations per crmsh process, which is slow to start.
 const BATCH: u64 = 50;
 const NAMES: [&str; 2] = ["crmsh", "hafen"];
 
@@ -35,10 +35,10 @@ fn compare(seed: u64, text: &str, oracle: &Oracle, told: &str) -> Result<(), Str
     if theirs != ours { Err(difference("the text", NAMES, &theirs, &ours)) } else { Ok(()) }
 }
 
-/// One process of crmsh on some seeds.
+/// Runs one crmsh process on a range of seeds, and compares the results.
 fn batch(oracle: &Oracle, seeds: std::ops::Range<u64>, failures: &mut Vec<String>) {
     let texts: Vec<(u64, String)> = seeds.map(|seed| (seed, generate::text(seed, Dialect::Common))).collect();
-    // Nothing is committed: what the schema does not allow is not what is compared here.
+    // Do not commit, because schema validation is not part of this comparison.
     let mut script = "configure\n".to_string();
     for (seed, text) in &texts {
         oracle.write(&format!("{seed}.text"), text);
@@ -62,7 +62,7 @@ fn batch(oracle: &Oracle, seeds: std::ops::Range<u64>, failures: &mut Vec<String
     }
 }
 
-/// Whether a complaint is about the text: others are about agents, and whether a resource will run.
+/// Whether an error line rejects the text itself. Other errors concern agents, or whether a resource will run.
 fn is_refusal(line: &str) -> bool {
     let of_agents = [
         "meta-data",

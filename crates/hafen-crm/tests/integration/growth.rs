@@ -1,4 +1,5 @@
-//! What twice the objects cost, in instructions that Valgrind counts: unlike time, that is the same on a busy machine.
+//! Tests the cost of doubling the number of objects. Valgrind counts instructions, which unlike time do not depend on system
+//! load.
 
 use std::fmt::Write as _;
 use std::time::Instant;
@@ -6,12 +7,12 @@ use std::time::Instant;
 use crate::common::{EMPTY, make, shown};
 use hafen_crm::{Filter, Mode, apply, parse, show};
 
-/// How many machines, in what the test runs under Valgrind.
+/// Environment variable that passes the number of VMs to the test that runs under Valgrind.
 const MACHINES: &str = "HAFEN_MACHINES";
-/// What twice the machines may take: what grows with their square takes four times.
+/// Largest allowed cost factor for twice the VMs. Quadratic growth would give 4.
 const TWICE: f64 = 2.6;
 
-/// Machines, each with a primitive and three constraints; every tenth is cloned.
+/// Returns a configuration with a primitive and three constraints per VM. Every tenth VM is cloned.
 fn book(machines: usize) -> String {
     let mut text = String::new();
     for node in 0..machines / 10 {
@@ -41,7 +42,7 @@ fn book(machines: usize) -> String {
     text + "\n"
 }
 
-/// A text made, applied again, and a second one that takes what the first made into groups.
+/// The workload: applies a text, pushes it again, and applies a second text that puts its primitives into groups.
 fn work(machines: usize) {
     let text = book(machines);
     let mut cib = make(EMPTY, &text).unwrap_or_else(|told| panic!("{told}"));
@@ -62,14 +63,14 @@ fn work(machines: usize) {
 
 #[test]
 fn work_of_machines() {
-    // Valgrind runs it with more.
+    // The runs under Valgrind use more VMs.
     let machines = std::env::var(MACHINES).ok().and_then(|text| text.parse().ok()).unwrap_or(20);
     let started = Instant::now();
     work(machines);
     println!("{machines} machines: {:?}", started.elapsed());
 }
 
-/// Millions of instructions.
+/// Returns the cost of the workload, in millions of instructions.
 fn count(machines: usize) -> f64 {
     hafen_testing::instructions(
         hafen_testing::test_process(module_path!(), "work_of_machines").env(MACHINES, machines.to_string()),

@@ -1,10 +1,10 @@
-//! Text to CIB and CIB to text are inverses, on generated configurations.
+//! Tests on generated configurations that converting text to a CIB and a CIB to text are inverses.
 
 use crate::common::generate::Dialect;
 use crate::common::shape::shape;
 use crate::common::{EMPTY, difference, generate, make, shown};
 
-/// Configurations that every run tries.
+/// Number of configurations per test run.
 const CONFIGURATIONS: u64 = 1500;
 
 fn there_and_back(seed: u64) -> Result<(), String> {

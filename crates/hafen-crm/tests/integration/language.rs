@@ -1,4 +1,4 @@
-//! Mistakes and their words, round trips, and texts that are no configuration.
+//! Tests error messages, round trips, and texts that are not valid configurations.
 
 use crate::common::shape::shape;
 use hafen_cib::Cib;
@@ -102,7 +102,7 @@ fn the_file_of_the_book() {
     assert_eq!(show(&cib, &Filter::default()), shown);
 }
 
-/// The CIB's text makes the same objects in an empty CIB.
+/// Checks that the CIB's text, applied to an empty CIB, creates the same objects.
 fn round_trip(cib: &Cib) -> Result<(), String> {
     let text = show(cib, &Filter::default());
     let tell = |problems: Vec<hafen_crm::Diagnostic>| {
@@ -116,7 +116,7 @@ fn round_trip(cib: &Cib) -> Result<(), String> {
     let statements = parse(&text).map_err(tell)?;
     apply(&mut again, &statements, Mode::Update).map_err(tell)?;
     let (mut before, after) = (shape(cib), shape(&again));
-    // Where the schema has them, roles are typed by their names of today.
+    // If the schema supports the current role names, legacy names are converted to them.
     let schema = cib.root().attribute("validate-with").unwrap_or_default();
     if ("pacemaker-3.7"..).contains(&schema) {
         before.iter_mut().for_each(|object| *object = object.replace("\"Master\"", "\"Promoted\""));
@@ -129,7 +129,7 @@ fn round_trip(cib: &Cib) -> Result<(), String> {
     Err(format!("lost: {lost:#?}\nmade: {made:#?}"))
 }
 
-/// So many of the given CIBs come back from their text.
+/// Minimum number of the scheduler cases' CIBs that must survive a round trip through text.
 const ROUND_TRIPS_MINIMUM: usize = 609;
 
 #[test]
@@ -150,7 +150,8 @@ fn given_cibs_come_back_from_their_text() {
     assert!(fine >= ROUND_TRIPS_MINIMUM, "{told}\nonly {fine} come back");
 }
 
-/// As it was typed before Pacemaker 2; today's crmsh has no such word, and Pacemaker warns of the names.
+/// `ms` and `master` are the syntax from before Pacemaker 2. Current crmsh has no such keyword, and Pacemaker warns about the old
+/// names.
 #[test]
 fn a_master_of_old_books_is_a_promotable_clone() {
     let made = |word: &str| {

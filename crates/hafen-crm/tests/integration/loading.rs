@@ -1,11 +1,11 @@
-//! Taking a text in as a replacement, an update or what is pushed; and what `show` chooses.
+//! Tests loading a text in the modes replace, update and push, and the filters of `show`.
 
 use crate::common::generate::Dialect;
 use crate::common::{EMPTY, generate, make, shown, tell};
 use hafen_cib::Cib;
 use hafen_crm::{Filter, Mode, apply, objects, parse, show};
 
-/// Pairs of configurations that every run tries.
+/// Number of configuration pairs per test run.
 const PAIRS: u64 = 200;
 
 const BOOK: &str = "node n1\nnode n2\nprimitive vm1 Dummy params fake=1\nprimitive vm2 ocf:pacemaker:Dummy\n\

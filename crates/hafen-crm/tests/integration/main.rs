@@ -1,4 +1,4 @@
-//! The crm language.
+//! Tests of the crm language.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests of a shell")]
 
 mod common;

@@ -1,13 +1,13 @@
-//! Texts that are nearly configurations: none of them is more than told what is wrong with it.
+//! Tests that randomly mutated configurations cause at most an error message, never a panic.
 
 use crate::common::dice::Dice;
 use crate::common::generate::{self, Dialect};
 use hafen_crm::fuzzing::run;
 
-/// Texts that every run tries.
+/// Number of texts per test run.
 const TEXTS: u64 = 4000;
 
-/// Words and signs that mean something somewhere.
+/// Fragments to insert that are special to the parser.
 const PIECES: [&str; 24] = [
     "\\",
     "\n",
@@ -62,7 +62,7 @@ fn texts_that_are_nearly_right_break_nothing() {
     for seed in 0..TEXTS {
         let mut dice = Dice::new(seed);
         let whole = generate::text(seed % 97, Dialect::Whole);
-        // A few statements, so that most mutations are met.
+        // Use only a few statements, so that the parser reaches most mutations.
         let mut lines: Vec<&str> = whole.split_inclusive('\n').collect();
         let skip = dice.below(lines.len());
         let mut text: Vec<u8> = lines.drain(skip..).take(6).collect::<String>().into_bytes();

@@ -1,10 +1,14 @@
-//! What Debian 13's crmsh made of the same texts.
+//! Compares Hafen with the recorded results of Debian 13's crmsh.
 //!
-//! A case is a folder `cases/NAME`: `text`; `before.xml` if it does not begin with an empty CIB; `after.xml`, the configuration that
-//! crmsh made of it, and `shown`, what `crm configure show` printed then; or `refused`, if crmsh did not take it. Where we differ on
-//! purpose, `ours.after.xml` or `ours.shown` has what we make, and `reason` says why.
+//! A case is a folder `cases/NAME` with these files:
 //!
-//! `HAFEN_RECORD=NAME` (the beginning of the names, or `all`) writes what crmsh answers anew, in the root that `HAFEN_ORACLE` names.
+//! - `text`: the input.
+//! - `before.xml`: the initial CIB, if it is not empty.
+//! - `after.xml` and `shown`: the configuration that crmsh produced, and the output of `crm configure show`.
+//! - `refused`: replaces those two if crmsh rejected the text.
+//! - `ours.after.xml` or `ours.shown`: Hafen's result where it differs on purpose. `reason` explains why.
+//!
+//! `HAFEN_RECORD=NAME` (a name prefix, or `all`) records crmsh's results again, in the chroot that `HAFEN_ORACLE` names.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -38,7 +42,7 @@ fn ours(case: &Path) -> Result<(String, String, String), String> {
     Ok((canonical(configuration), show(&cib, &filter), configuration.to_xml()))
 }
 
-/// Run crmsh on the case.
+/// Runs crmsh on the case, and stores its results there.
 fn record(case: &Path) {
     let root = hafen_testing::oracle_folder();
     let oracle = Oracle::new(&root);

@@ -1,4 +1,4 @@
-//! What somebody edits, or a program filters, takes the place of what was shown; and comments stay with their statements.
+//! Tests that an edited or filtered text replaces the objects that were shown, and that comments stay with their statements.
 
 use crate::common::{EMPTY, make, tell};
 use hafen_cib::Cib;
@@ -19,7 +19,8 @@ fn all(cib: &Cib) -> String {
     show(cib, &Filter::default())
 }
 
-/// What was shown by these words, changed so.
+/// Shows the objects that the filter `words` selects, applies `change` to the text, and loads it back. Returns the ids of
+/// dependent objects that were removed too.
 fn edited(cib: &mut Cib, words: &[&str], change: impl Fn(&str) -> String) -> Result<Vec<String>, String> {
     let filter = Filter::parse(words.iter().copied()).expect("a filter");
     let text = change(&show(cib, &filter));
@@ -35,7 +36,7 @@ fn edited(cib: &mut Cib, words: &[&str], change: impl Fn(&str) -> String) -> Res
 fn comments_stand_before_their_statements_again() {
     let cib = book();
     assert_eq!(all(&cib), BOOK);
-    // They are in the XML, and come back from it.
+    // Comments survive a round trip through XML.
     let again = Cib::parse(&show_xml(&cib, &Filter::default())).expect("a CIB");
     assert_eq!(all(&again), BOOK);
 }

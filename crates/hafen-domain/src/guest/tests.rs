@@ -172,7 +172,7 @@ fn domain_with(top: &str, devices: &str) -> Guest {
     ))
 }
 
-/// All that a guest takes from its host, in words.
+/// Describes everything that a VM needs from its host.
 fn ties(guest: &Guest) -> String {
     let unchecked = guest.unchecked.iter().map(|what| format!("unchecked {what}"));
     let immovable = guest.immovable.iter().map(|why| format!("immovable: {why}"));

@@ -3,10 +3,10 @@
 use super::injections::Injections;
 use crate::command_line::{self, OUTPUT_AS, OUTPUT_TO, OptionSpec, flag, valued};
 
-/// Where the CIB comes from.
+/// Source of the input CIB.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Source {
-    /// Standard input (`-p`, and when nothing is named).
+    /// Standard input (`-p`, and the default).
     #[default]
     StandardInput,
     /// A file (`-x`).
@@ -15,57 +15,54 @@ pub enum Source {
     Live,
 }
 
-/// The format of what is printed.
+/// The output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Format {
-    /// For people.
     #[default]
     Text,
-    /// For programs, after Pacemaker's schema `crm_simulate-2.29.rng`.
+    /// XML that follows Pacemaker's schema `crm_simulate-2.29.rng`.
     Xml,
-    /// Nothing at all.
+    /// No output.
     None,
 }
 
-/// What is asked instead of a simulation.
+/// A request for help or the version instead of a simulation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Inquiry {
-    /// The help of a group of options; `None`: the short one.
+    /// The help for a group of options, or the short help for `None`.
     Help(Option<HelpGroup>),
-    /// The version.
     Version,
 }
 
 /// A group of options that has its own help.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HelpGroup {
-    /// All of them.
     All,
-    /// The format and the place of the output.
+    /// The format and destination of the output.
     Output,
-    /// What to do.
+    /// The operations to perform.
     Operations,
-    /// What to pretend.
+    /// Synthetic cluster events.
     Synthetic,
-    /// What to write into files.
+    /// Files to write.
     Artifact,
-    /// Where the CIB comes from.
+    /// Source of the input CIB.
     Source,
 }
 
-/// What the command line asks for.
+/// The parsed command line.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[allow(clippy::struct_excessive_bools, reason = "independent switches of an existing tool")]
 pub struct Arguments {
-    /// Help or version, instead of all else.
+    /// Help or version, which overrides all other options.
     pub inquiry: Option<Inquiry>,
     /// The CIB to read.
     pub source: Source,
-    /// Plan (`-R`, and implied by most others).
+    /// Run the scheduler (`-R`, also implied by several other options).
     pub process: bool,
-    /// Play the plan out (`-S`).
+    /// Simulate the execution of the plan (`-S`).
     pub simulate: bool,
-    /// Put the result into the input's place (`-X`).
+    /// Overwrite the input file with the result (`-X`).
     pub in_place: bool,
     /// Print nodes' attributes (`-A`).
     pub show_attributes: bool,
@@ -75,41 +72,41 @@ pub struct Arguments {
     pub show_scores: bool,
     /// Print utilization (`-U`).
     pub show_utilization: bool,
-    /// Draw actions that are not part of the plan, too (`-a`).
+    /// Also draw actions that are not part of the plan (`-a`).
     pub all_actions: bool,
-    /// Print little (`-Q`).
+    /// Print only essential output (`-Q`).
     pub quiet: bool,
-    /// How often `-V` was given.
+    /// Number of `-V` options.
     pub verbose: u32,
-    /// A folder whose CIBs are timed (`-P`).
+    /// A directory whose CIBs are benchmarked (`-P`).
     pub profile: Option<String>,
-    /// How often each of them (`-N`).
+    /// Number of benchmark runs for each CIB (`-N`).
     pub repeat: u32,
-    /// What is changed before planning.
+    /// Synthetic events that are applied before planning.
     pub injections: Injections,
-    /// Operations that fail while the plan is played out (`-F`).
+    /// Operations that fail during the simulation (`-F`).
     pub failing: Vec<String>,
-    /// Pretend that it is this time (`-t`), as it was given.
+    /// The simulated time (`-t`), unparsed.
     pub date: Option<String>,
-    /// Where to write the CIB before planning (`-I`).
+    /// File for the CIB before planning (`-I`).
     pub save_input: Option<String>,
-    /// Where to write the CIB after the plan was played out (`-O`).
+    /// File for the CIB after the simulation (`-O`).
     pub save_output: Option<String>,
-    /// Where to write the graph (`-G`).
+    /// File for the transition graph (`-G`).
     pub save_graph: Option<String>,
-    /// Where to write the graph for Graphviz (`-D`).
+    /// File for the graph in Graphviz format (`-D`).
     pub save_dot: Option<String>,
     /// The name of the output's format.
     pub output_as: Option<String>,
-    /// Where the output goes; `-` or nothing: standard output.
+    /// The output file. `-` or `None` means standard output.
     pub output_to: Option<String>,
-    /// The whole command line, as XML repeats it.
+    /// The whole command line, which the XML output includes.
     pub request: String,
-    /// Remarks on the command line for standard error.
+    /// Warnings about the command line, for standard error.
     pub remarks: Vec<String>,
 }
 
-/// What was wrong with a command line.
+/// An invalid command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UsageError(pub String);
 
@@ -121,7 +118,7 @@ impl std::fmt::Display for UsageError {
 
 impl std::error::Error for UsageError {}
 
-/// Letters of options that have none.
+/// Placeholder letters for options that have no short form.
 const HELP_ALL: char = '\u{10}';
 const HELP_OUTPUT: char = '\u{11}';
 const HELP_OPERATIONS: char = '\u{12}';
@@ -236,11 +233,11 @@ pub(super) const GROUPS: [Group; 7] = [
 ];
 
 impl Arguments {
-    /// Reads a command line without the program's name.
+    /// Parses a command line without the program name.
     ///
     /// # Errors
     ///
-    /// An unknown switch, or one that lacks its value.
+    /// An unknown option, or a missing or invalid value.
     pub fn parse<I: IntoIterator<Item = String>>(words: I) -> Result<Arguments, UsageError> {
         let words: Vec<String> = words.into_iter().collect();
         let mut arguments = Arguments { repeat: 1, ..Arguments::default() };
@@ -249,7 +246,7 @@ impl Arguments {
             .collect::<Vec<_>>()
             .join(" ");
         let all = GROUPS.iter().flat_map(|group| group.switches);
-        // Words beside options are ignored, as Pacemaker does.
+        // Positional arguments are ignored, as in Pacemaker.
         let given = command_line::parse(all.clone(), &words).map_err(UsageError)?;
         let remark = |(letter, value): &(char, String)| {
             format!(
@@ -268,7 +265,7 @@ impl Arguments {
         Ok(arguments)
     }
 
-    /// The output's format; `None` when it is none that is known.
+    /// Returns the output format, or `None` if its name is unknown.
     #[must_use]
     pub fn format(&self) -> Option<Format> {
         match self.output_as.as_deref() {
@@ -355,7 +352,7 @@ fn help_group(name: &str) -> Option<HelpGroup> {
     })
 }
 
-/// How often a profile is repeated: what is below 1 counts as 1.
+/// Parses the value of `-N`. Values below 1 count as 1.
 fn number(value: &str) -> Result<u32, UsageError> {
     match value.trim().parse::<i128>() {
         Ok(count) if i32::try_from(count).is_ok() => Ok(u32::try_from(count).unwrap_or(1).max(1)),

@@ -1,14 +1,13 @@
-//! The drawing of a plan for Graphviz, with what is not part of it.
+//! Draws a plan for Graphviz, including actions that are not part of it.
 
 use std::fmt::Write as _;
 
 use hafen_scheduler::cluster::{ActionId, Cluster, Task, relation};
 
-/// Relations that hold only where the two actions are on the same node.
+/// Relations that apply only if the two actions are on the same node.
 const DEPENDS_ON_PLACE: u32 = relation::IF_ON_SAME_NODE_OR_TARGET | relation::IF_REQUIRED_ON_SAME_NODE;
 
-/// The transition graph in the language of Graphviz, after the plan was built; with `all`, actions that nothing
-/// requires are drawn, too.
+/// Returns the transition graph in the DOT language. The plan must already be built. With `all`, optional actions are drawn too.
 pub(super) fn to_dot(cluster: &Cluster<'_>, all: bool) -> String {
     let last = u32::try_from(cluster.actions.len()).unwrap_or(u32::MAX);
     let in_plan: Vec<bool> = (0..last).map(|at| cluster.is_wanted(ActionId(at))).collect();
@@ -19,7 +18,7 @@ pub(super) fn to_dot(cluster: &Cluster<'_>, all: bool) -> String {
         let at = action.0 as usize;
         names[at] = dot_name(cluster, action);
         let (style, color, font) = dot_style(cluster, action, in_plan[at]);
-        // What is required but cannot be done is worth seeing; what nobody asked for only by request.
+        // Always draw actions that are required but not runnable. Draw optional and unmanaged ones only on request.
         drawn[at] = color != "blue" && font != "purple";
         if all || drawn[at] {
             let name = &names[at];
@@ -31,7 +30,7 @@ pub(super) fn to_dot(cluster: &Cluster<'_>, all: bool) -> String {
         let inputs = if in_plan[then] { cluster.inputs_as_related(action) } else { Vec::new() };
         for (first, flags) in cluster.relations_before(action) {
             let from = first.0 as usize;
-            // An order by load or place that does not hold here is none.
+            // Omit a load or same-node ordering that does not apply here.
             let moot = flags == 0 || in_plan[then] && flags & DEPENDS_ON_PLACE == flags;
             let style = match () {
                 () if inputs.contains(&first) => "bold",
@@ -46,7 +45,7 @@ pub(super) fn to_dot(cluster: &Cluster<'_>, all: bool) -> String {
     text
 }
 
-/// How an action is drawn: the style and colour of its frame, and the colour of its name.
+/// Returns the frame style, frame colour and font colour of an action.
 fn dot_style(
     cluster: &Cluster<'_>,
     action: ActionId,

@@ -1,4 +1,4 @@
-//! From the command line to the exit status.
+//! The main flow of `crm_simulate`, from the command line to the exit status.
 
 use hafen_cib::Cib;
 use hafen_scheduler::cluster::{Cluster, Run};
@@ -17,7 +17,7 @@ use crate::scores::{score_text, score_xml};
 use crate::status::{StatusOptions, Teller};
 use crate::transition::transition_summary;
 
-/// Runs the program; gives its exit status.
+/// Runs the program and returns its exit status.
 pub fn main<I: IntoIterator<Item = String>>(words: I, shell: &mut dyn Shell) -> u8 {
     let arguments = match Arguments::parse(words) {
         Ok(arguments) => arguments,
@@ -64,7 +64,7 @@ pub fn main<I: IntoIterator<Item = String>>(words: I, shell: &mut dyn Shell) -> 
     status
 }
 
-/// Times the planning for each CIB of a folder.
+/// Measures the planning time for each CIB in a directory.
 fn profile(arguments: &Arguments, folder: &str, shell: &mut dyn Shell, out: &mut Out) -> u8 {
     let files = shell.folder(folder);
     out.line(format_args!("Timings:"));
@@ -85,7 +85,8 @@ fn profile(arguments: &Arguments, folder: &str, shell: &mut dyn Shell, out: &mut
     exit::OK
 }
 
-/// A running cluster is planned for as it plans itself: it leaves remote nodes, guest nodes and bundles alone.
+/// Returns the scheduler options. A live cluster is planned as it plans itself, so remote nodes are managed only if they have
+/// joined.
 fn options(arguments: &Arguments, is_running: bool) -> Options {
     Options {
         sanitized: true,
@@ -96,7 +97,7 @@ fn options(arguments: &Arguments, is_running: bool) -> Options {
     }
 }
 
-/// The time for which is planned.
+/// Returns the time to plan for: from `-t`, else the CIB's `execution-date`, else the clock.
 fn now(arguments: &Arguments, cib: &Cib, clock: u64) -> u64 {
     let given = arguments.date.as_deref().map(|date| date::parse(date, seconds(clock)));
     let seconds = match given {
@@ -154,7 +155,7 @@ impl Flow<'_> {
         }
     }
 
-    /// Gives the exit status, as an error where the program ends early.
+    /// Returns the exit status, as `Err` if the program ends early.
     fn try_run(&mut self, cib: &mut Cib) -> Result<u8, u8> {
         let clock = self.shell.now();
         let now = now(self.arguments, cib, clock);
@@ -194,7 +195,7 @@ impl Flow<'_> {
         Ok(if played { exit::OK } else { exit::ERROR })
     }
 
-    /// Whether only what was asked for is printed.
+    /// Whether everything except explicitly requested output is suppressed.
     fn is_silent(&self) -> bool {
         self.out.quiet || self.out.format == Format::None
     }
@@ -229,7 +230,7 @@ impl Flow<'_> {
         self.say_section(&status);
     }
 
-    /// In which format state and summary are told, if they are.
+    /// Returns the format of the status and the transition summary, or `None` if they are not printed.
     fn told_format(&self) -> Option<crate::Format> {
         match self.out.format {
             _ if self.is_silent() => None,
@@ -264,7 +265,7 @@ impl Flow<'_> {
         })
     }
 
-    /// Plans, where that is asked for, and tells about it.
+    /// Runs the scheduler if that was requested, prints the results and writes the graphs.
     fn plan(
         &mut self,
         mut run: Run<'_>,
@@ -276,7 +277,7 @@ impl Flow<'_> {
         let plan = run.plan();
         let cluster = run.cluster();
         for line in cluster.left_alone_lines() {
-            // In the form of Pacemaker's own log lines, which scripts know how to skip.
+            // Use the format of Pacemaker's log lines, which scripts already skip.
             self.shell.complain(&format!("(crm_simulate) \twarning: {line}"));
         }
         self.say_scores(cluster);
@@ -339,10 +340,9 @@ fn seconds(now: u64) -> i64 {
     i64::try_from(now).unwrap_or(i64::MAX)
 }
 
-/// What a run in memory prints and writes.
+/// The output and the files of an in-memory run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Outcome {
-    /// The exit status.
     pub status: u8,
     /// Standard output.
     pub text: String,
@@ -352,9 +352,9 @@ pub struct Outcome {
     pub graph: String,
     /// The graph, as for `-D`.
     pub dot: String,
-    /// The CIB that was planned for, as for `-I`.
+    /// The scheduler's input CIB, as for `-I`.
     pub input: String,
-    /// The CIB that the plan leads to, as for `-O`.
+    /// The resulting CIB, as for `-O`.
     pub output: String,
 }
 
@@ -404,7 +404,7 @@ impl Shell for Memory<'_> {
     }
 }
 
-/// Runs on a CIB in memory, writing no files: all of them are in the outcome. `now` is in seconds since 1970.
+/// Runs on a CIB in memory, and returns the files in the outcome instead of writing them. `now` is in seconds since 1970.
 #[must_use]
 pub fn run(arguments: &Arguments, cib: &Cib, now: u64) -> Outcome {
     let [graph, dot, input, output] = MEMORY_FILES.map(|name| Some(name.to_owned()));

@@ -1,11 +1,11 @@
-//! What `--help` and `--version` print.
+//! The output of `--help` and `--version`.
 
 use std::fmt::Write as _;
 
 use super::arguments::{GROUPS, Group, HelpGroup, Inquiry};
 use crate::command_line::{Operand, OptionSpec};
 
-/// The column at which the meaning of an option begins.
+/// The column at which an option's description begins.
 const MEANING_COLUMN: usize = 35;
 
 const OPERATIONS: &str = "\
@@ -29,7 +29,7 @@ Then see what the failed stop leads to:
 
 ";
 
-/// The text that answers an inquiry.
+/// Returns the help or version text.
 pub(super) fn answer(inquiry: Inquiry) -> String {
     let group = match inquiry {
         Inquiry::Version => return version(),
@@ -48,7 +48,8 @@ pub(super) fn answer(inquiry: Inquiry) -> String {
     text
 }
 
-/// The groups of general options belong to the short and to the full help; others to the full one and to their own.
+/// Whether to print a group. General options appear in the short and the full help. Other groups appear in the full help and
+/// their own.
 fn is_wanted(asked: Option<HelpGroup>, listed: &Group) -> bool {
     match asked {
         Some(HelpGroup::All) => true,

@@ -1,4 +1,4 @@
-//! What a simulation pretends before it plans: changes of the CIB, and what is said about them.
+//! Injects synthetic events into the CIB before planning, and prints each one.
 
 use hafen_cib::Cib;
 use hafen_scheduler::cluster::{Cluster, Variant};
@@ -7,7 +7,7 @@ use hafen_scheduler::playing::{Agent, Outcome, Status, leading_number};
 use super::out::Out;
 use super::playing::say_attribute;
 
-/// What the command line wants changed.
+/// The synthetic events from the command line.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Injections {
     /// Whether there is quorum (`-q`).
@@ -33,7 +33,8 @@ pub struct Injections {
 }
 
 impl Injections {
-    /// Whether anything is to be changed. Quorum alone does not count: Pacemaker's tool looks at it only beside others.
+    /// Whether there is nothing to inject. Quorum alone does not count: Pacemaker's tool applies it only together with other
+    /// events.
     pub(super) fn is_empty(&self) -> bool {
         let lists = [
             &self.node_up,
@@ -49,7 +50,7 @@ impl Injections {
     }
 }
 
-/// An operation's result as the command line names it.
+/// An operation result from the command line: `KEY@NODE=RC`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Specification<'a> {
     pub(super) key: &'a str,
@@ -58,7 +59,7 @@ pub(super) struct Specification<'a> {
 }
 
 impl<'a> Specification<'a> {
-    /// Reads `KEY@NODE=RC`; gives how many of the three were understood where it is not that.
+    /// Parses `KEY@NODE=RC`. The error is the number of fields that were parsed.
     fn read(text: &'a str) -> Result<Specification<'a>, usize> {
         let Some((key, rest)) = text.split_once('@') else { return Err(usize::from(!text.is_empty())) };
         if key.is_empty() {
@@ -90,7 +91,7 @@ impl<'a> Specification<'a> {
     }
 }
 
-/// What `-i` has to know of a resource.
+/// The resource's name and agent, which `-i` needs.
 struct KnownAgent {
     name: String,
     class: String,
@@ -98,11 +99,11 @@ struct KnownAgent {
     type_: String,
 }
 
-/// The resources that the operations to inject name, looked up before the CIB changes.
+/// The resources of the injected operations, looked up before the CIB changes.
 pub(super) struct KnownAgents(Vec<Option<KnownAgent>>);
 
 impl KnownAgents {
-    /// Looks up what the injected operations are about.
+    /// Looks up the resource of each injected operation.
     pub(super) fn of(injections: &Injections, cluster: &Cluster<'_>) -> KnownAgents {
         let look_up = |text: &String| {
             let (name, _, _) = Specification::read(text).ok()?.parts()?;
@@ -122,13 +123,13 @@ impl KnownAgents {
     }
 }
 
-/// Why the changes stop.
+/// An error that aborts the injection, with its exit status.
 pub(super) struct Refused {
     pub(super) message: String,
     pub(super) status: u8,
 }
 
-/// Makes the changes, and says so.
+/// Applies the injections to the CIB and prints them.
 pub(super) fn inject(
     injections: &Injections,
     agents: &KnownAgents,

@@ -1,4 +1,4 @@
-//! What is printed: lists for people, or elements for programs.
+//! The output of `crm_simulate`, as text lists or XML.
 
 use std::fmt::Write as _;
 
@@ -6,16 +6,16 @@ use hafen_cib::xml::escaped_value;
 
 use super::arguments::Format;
 
-/// The version of the XML.
+/// The version of the XML output format.
 const API_VERSION: &str = "2.38";
 
-/// An element that is open, and whether something is inside of it already.
+/// An open XML element, and whether it has content yet.
 struct Open {
     name: &'static str,
     filled: bool,
 }
 
-/// Collects what is printed.
+/// Buffer for the output.
 pub(crate) struct Out {
     pub(crate) format: Format,
     pub(crate) quiet: bool,
@@ -26,7 +26,7 @@ pub(crate) struct Out {
 
 impl Out {
     pub(crate) fn new(format: Format, quiet: bool, request: &str) -> Out {
-        // Quiet concerns text alone: a program says what it does not want to hear by not reading it.
+        // `--quiet` affects only text. A program can ignore the XML that it does not need.
         let quiet = quiet && format != Format::Xml;
         let mut out = Out { format, quiet, text: String::new(), open: Vec::new(), errors: Vec::new() };
         out.start("pacemaker-result", &[("api-version", API_VERSION), ("request", request)]);
@@ -44,21 +44,21 @@ impl Out {
         }
     }
 
-    /// A line of text as it is.
+    /// Adds a plain line to the text output.
     pub(crate) fn line(&mut self, line: std::fmt::Arguments<'_>) {
         if self.is_text() && !self.quiet {
             let _ = writeln!(self.text, "{line}");
         }
     }
 
-    /// An entry of a list of text.
+    /// Adds a list item to the text output.
     pub(crate) fn item(&mut self, item: std::fmt::Arguments<'_>) {
         if self.is_text() && !self.quiet {
             let _ = writeln!(self.text, "  * {item}");
         }
     }
 
-    /// Text that was written elsewhere; also for those who want to hear little.
+    /// Adds preformatted text, even in quiet mode.
     pub(crate) fn raw(&mut self, text: std::fmt::Arguments<'_>) {
         if self.is_text() {
             let _ = self.text.write_fmt(text);
@@ -84,13 +84,13 @@ impl Out {
         }
     }
 
-    /// An element with nothing inside.
+    /// Adds an empty element.
     pub(crate) fn element(&mut self, name: &'static str, attributes: &[(&str, &str)]) {
         self.start(name, attributes);
         self.end();
     }
 
-    /// Elements that were written elsewhere, each line ended and without the indentation of this place.
+    /// Adds preformatted XML lines, and indents them to the current depth.
     pub(crate) fn elements(&mut self, lines: &str) {
         if self.format != Format::Xml || lines.is_empty() {
             return;
@@ -127,12 +127,12 @@ impl Out {
         }
     }
 
-    /// Keeps an error for the end of the XML; text has it from the caller.
+    /// Stores an error for the end of the XML output. For text, the caller prints it.
     pub(crate) fn remember_error(&mut self, message: &str) {
         self.errors.push(message.to_owned());
     }
 
-    /// Ends the output, and gives it.
+    /// Completes the output and returns it.
     pub(crate) fn finish(mut self, status: u8) -> String {
         if self.format != Format::Xml {
             return self.text;
@@ -157,7 +157,7 @@ impl Out {
     }
 }
 
-/// Pacemaker's words for an exit status.
+/// Returns Pacemaker's description of an exit status.
 fn status_words(status: u8) -> &'static str {
     match status {
         0 => "OK",

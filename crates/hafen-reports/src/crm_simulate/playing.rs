@@ -1,4 +1,4 @@
-//! What is said while a plan is played out.
+//! Prints the steps of a simulated transition.
 
 use hafen_cib::Cib;
 use hafen_scheduler::playing::{self, Event, Settings};
@@ -6,8 +6,8 @@ use hafen_scheduler::{Action, ActionKind, Plan};
 
 use super::out::Out;
 
-/// Plays a plan out into the CIB's status, and says so. Gives whether the plan could be carried out to its end or to a failure
-/// that was asked for.
+/// Simulates a plan in the CIB's status section, and prints each step. Returns whether the plan ran to its end or to an injected
+/// failure.
 pub(super) fn play(
     plan: &Plan,
     settings: &Settings<'_>,
@@ -87,7 +87,7 @@ fn say_operation(out: &mut Out, name: &str, task: &str, node: &str, interval_ms:
     out.element("rsc_action", &[("resource", name), ("op", task), ("node", node), ("interval", &interval)]);
 }
 
-/// Tells that an attribute of a host was set. `state` is the id of the host's state.
+/// Prints that a node attribute was set. `state` is the ID of the `node_state` element.
 pub(super) fn say_attribute(out: &mut Out, state: &str, name: &str, value: &str) {
     out.item(format_args!("Injecting attribute {name}={value} into /node_state '{state}'"));
     out.element(

@@ -1,4 +1,4 @@
-//! Taking a CIB in: what is no CIB, or breaks its schema, is refused; what follows an older schema is brought up to date.
+//! Reads the input CIB. Invalid input is rejected, and an older schema is upgraded.
 
 use hafen_cib::schema;
 use hafen_cib::upgrade::{self, Claim};
@@ -8,11 +8,11 @@ use hafen_cib::{Cib, Document};
 use super::arguments::Source;
 use super::{ReadError, Shell, exit};
 
-/// Reads a CIB and takes it as Pacemaker does; complaints are collected.
+/// Reads and validates a CIB as Pacemaker does. Messages for standard error are added to `complaints`.
 ///
 /// # Errors
 ///
-/// The exit status, where there is no CIB that could be planned for.
+/// The exit status, if there is no usable CIB.
 pub(super) fn read(source: &Source, shell: &mut dyn Shell, complaints: &mut Vec<String>) -> Result<Cib, u8> {
     let bytes = match shell.read(source) {
         Ok(bytes) => bytes,
@@ -45,11 +45,11 @@ pub(super) fn read(source: &Source, shell: &mut dyn Shell, complaints: &mut Vec<
     Ok(cib)
 }
 
-/// Holds a CIB against its schema and brings it up to date.
+/// Validates a CIB against its schema and upgrades it.
 ///
 /// # Errors
 ///
-/// The exit status, where it breaks its schema or follows none.
+/// The exit status, if the CIB violates its schema or names no known one.
 pub(super) fn accept(cib: &mut Cib, complaints: &mut Vec<String>) -> Result<(), u8> {
     cib.status_or_new();
     let named = cib.root().attribute("validate-with").map(str::to_owned);

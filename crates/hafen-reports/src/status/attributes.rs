@@ -1,4 +1,4 @@
-//! The attributes of nodes, as far as they are an administrator's or an agent's.
+//! Lists the node attributes that administrators and agents set.
 
 use hafen_scheduler::cluster::NodeIndex;
 use hafen_scheduler::score;
@@ -7,7 +7,7 @@ use super::monitor::named;
 use super::{Listing, Only, Teller};
 use crate::xml::XmlWriter;
 
-/// What a ping says about a node: the attribute's value where all of its hosts answer.
+/// The value of a ping attribute when all ping targets respond.
 struct Expected(i64);
 
 struct Attribute<'c> {
@@ -40,7 +40,7 @@ impl Teller<'_, '_> {
         }
     }
 
-    /// The same, less the gap, as HTML.
+    /// Lists the node attributes as HTML, without a leading gap. Returns whether there are any.
     pub(super) fn attributes_html(&self, out: &mut Listing, only: &Only, ids: bool) -> bool {
         let shown = self.shown_attributes(only);
         out.title(0, "Node Attributes");
@@ -110,7 +110,7 @@ impl Teller<'_, '_> {
         shown
     }
 
-    /// The value of an attribute if all hosts answer to the ping that keeps it, and runs on the node.
+    /// Returns the attribute's value at full connectivity, if a ping resource on this node maintains it.
     fn expected_of_ping(&self, node: NodeIndex, attribute: &str) -> Option<Expected> {
         self.cluster.node(node).running.iter().find_map(|resource| {
             let known = self.cluster.rsc(*resource);
@@ -132,7 +132,7 @@ fn printable_line(text: &str) -> String {
     hafen_cib::text::printable(text).replace('\n', "\\u{a}")
 }
 
-/// Whether an attribute tells only the cluster something.
+/// Whether an attribute is internal to the cluster.
 fn is_the_clusters(name: &str) -> bool {
     matches!(name, "shutdown" | "standby" | "terminate")
         || ["#", "fail-count", "last-failure"].iter().any(|prefix| name.starts_with(prefix))

@@ -1,4 +1,4 @@
-//! Resources by agent: how many of each kind there are, and where they run.
+//! The brief view: the number of resources for each agent, and where they run.
 
 use std::collections::BTreeMap;
 
@@ -10,12 +10,12 @@ use super::{How, Listing, Teller};
 #[derive(Default)]
 struct Kind {
     total: usize,
-    /// How many run, by the name of the node.
+    /// Number of active resources, by node name.
     active: BTreeMap<String, usize>,
 }
 
 impl Teller<'_, '_> {
-    /// A line for each agent and node; with `totals` also how many there are at all.
+    /// Adds a line for each agent and node. With `totals`, also shows the number of configured resources.
     pub(super) fn list_briefly(
         &self,
         out: &mut Listing,
@@ -34,7 +34,7 @@ impl Teller<'_, '_> {
         }
     }
 
-    /// A node's resources by agent; what runs on other nodes, too, is counted there once more.
+    /// Lists a node's resources by agent. Resources that also run on another node get an extra line for that node.
     pub(super) fn list_node_briefly(&self, out: &mut Listing, depth: usize, node: NodeIndex, how: How<'_>) {
         let running =
             self.cluster.node(node).running.iter().copied().filter(|resource| how.only.resource(*resource));
@@ -64,13 +64,13 @@ impl Teller<'_, '_> {
         kinds
     }
 
-    /// Whether a member of a group is shown: an instance of a clone is shown with all of its members.
+    /// Whether a group member is shown. A group that is a clone instance is shown with all its members.
     pub(super) fn member_fits(&self, member: ResourceId, how: How<'_>) -> bool {
         let group = self.cluster.rsc(member).parent.map(|group| self.cluster.rsc(group));
         group.is_some_and(|group| group.parent.is_some()) || self.fits(member, how)
     }
 
-    /// Whether a part of something is shown: it is asked for, and runs on a node that is, or nowhere.
+    /// Whether a resource passes the filter: it is selected, and runs on a selected node or not at all.
     pub(super) fn fits(&self, resource: ResourceId, how: How<'_>) -> bool {
         if !how.only.resource(resource) {
             return false;

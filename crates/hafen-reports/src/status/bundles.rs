@@ -11,8 +11,8 @@ impl Teller<'_, '_> {
         image.unwrap_or_default()
     }
 
-    /// The replicas that are shown, with their numbers: something of them is asked for, and their container runs on a node
-    /// that is, or nowhere.
+    /// Returns the replicas to show, with their numbers. One of a replica's parts must be selected, and its container must run on
+    /// a selected node or not at all.
     fn shown_replicas(&self, bundle: ResourceId, only: &Only) -> Vec<(usize, &Replica)> {
         let is_shown = |(_, replica): &(usize, &Replica)| {
             let places = &self.cluster.rsc(replica.container).running_on;
@@ -53,7 +53,7 @@ impl Teller<'_, '_> {
         }
     }
 
-    /// A replica in one line: what runs inside, as if it ran where the container does.
+    /// Shows a replica in one line: the state of the contained resource, with the container's node.
     fn show_replica(&self, out: &mut Listing, depth: usize, replica: &Replica, how: How<'_>) {
         let container = replica.container;
         let told = replica.inside.unwrap_or(container);

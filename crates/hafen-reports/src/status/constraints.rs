@@ -9,25 +9,25 @@ use super::inquiry::Told;
 use super::{Listing, Teller};
 use crate::xml::XmlWriter;
 
-/// From which end a colocation is looked at.
+/// The direction in which colocations are followed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Side {
-    /// Others go where the resource is.
+    /// Other resources are colocated with this one.
     Others,
-    /// The resource goes where others are.
+    /// This resource is colocated with others.
     Itself,
 }
 
 struct Walk {
     out: Listing,
     xml: XmlWriter,
-    /// On the way already: what leads here again is a loop.
+    /// The resources already visited. Reaching one again is shown as a loop.
     seen: BTreeSet<ResourceId>,
     all: bool,
 }
 
 impl Teller<'_, '_> {
-    /// Of a cluster whose constraints were unpacked, and whose colocations have their ranks.
+    /// Lists a resource's constraints. The cluster's constraints must be unpacked, and its colocations ranked.
     pub(super) fn constraints_told(&self, resource: ResourceId, all: bool) -> Told {
         let mut walk =
             Walk { out: Listing::default(), xml: XmlWriter::default(), seen: BTreeSet::new(), all };
@@ -37,7 +37,7 @@ impl Teller<'_, '_> {
             walk.seen.clear();
             self.add_colocations(&mut walk, 0, resource, side);
         }
-        // The titles of the outermost lists are no items.
+        // Top-level titles have no bullet.
         let lines = walk.out.text.lines().map(|line| line.strip_prefix("* ").unwrap_or(line));
         Told { text: lines.map(|line| format!("{line}\n")).collect(), xml: walk.xml.finish() }
     }

@@ -1,5 +1,5 @@
-//! Groups, with their members, and clones, with those instances of which something special is to be said; the other
-//! instances are told by where they run.
+//! Shows groups with their members, and clones. A clone instance in an unusual state gets its own line, and the others are
+//! summarised as lists of nodes.
 
 use std::collections::BTreeMap;
 
@@ -115,7 +115,7 @@ impl Teller<'_, '_> {
         out.title(depth, &title);
     }
 
-    /// How an instance is told of.
+    /// Decides how to show a clone instance.
     fn instance_view(&self, clone: ResourceId, instance: ResourceId) -> View {
         let active = self.cluster.is_active(instance, false);
         let family = self.cluster.family(instance);
@@ -145,7 +145,7 @@ impl Teller<'_, '_> {
         View::At(node, role > Some(Role::Unpromoted))
     }
 
-    /// The node on which all of it runs, where that is one.
+    /// Returns the node on which all active parts of the instance run, if there is exactly one.
     fn only_node(&self, instance: ResourceId) -> Option<NodeIndex> {
         let mut only = None;
         for member in self.cluster.family(instance) {
@@ -173,7 +173,7 @@ impl Teller<'_, '_> {
         }
     }
 
-    /// Nodes where no instance runs, by why.
+    /// Lists the nodes where no instance runs, grouped by reason.
     fn show_stopped(&self, out: &mut Listing, depth: usize, clone: ResourceId, disabled: bool, only: &Only) {
         let known = self.cluster.rsc(clone);
         let first = known.children.first().map_or("", |instance| self.cluster.shown_name(*instance));
@@ -187,7 +187,7 @@ impl Teller<'_, '_> {
                 asked[node.at()] = true;
             }
         }
-        // Where nodes have to be allowed one by one, that is not settled yet: those are told that have been asked.
+        // In an opt-in cluster the allowed nodes are not known yet, so list the nodes where the clone was probed.
         let opted_in = known.placing.allowed.iter().all(|weight| !weight.present);
         let mut lists: BTreeMap<String, Vec<&str>> = BTreeMap::new();
         for node in self.listed_nodes().into_iter().filter(|node| only.node(*node)) {
@@ -210,11 +210,11 @@ impl Teller<'_, '_> {
     }
 }
 
-/// How an instance of a clone is told of.
+/// How a clone instance is shown.
 enum View {
-    /// By a line of its own.
+    /// On its own line.
     Alone,
     Inactive,
-    /// As one of those at their nodes; whether it is promoted.
+    /// In a list of nodes. The flag is whether the instance is promoted.
     At(NodeIndex, bool),
 }

@@ -1,4 +1,4 @@
-//! What failed: counts by node and resource, and the operations.
+//! Shows fail counts by node and resource, and failed operations.
 
 use hafen_cib::xml::Element;
 use hafen_cib::xml::escaped_value;
@@ -55,12 +55,12 @@ impl<'a> Teller<'_, 'a> {
         xml.close();
     }
 
-    /// Whether there is a node whose history could be told.
+    /// Whether any selected node is online, so that it has a history to show.
     pub(super) fn any_history(&self, only: &Only) -> bool {
         self.cluster.node_indices().any(|node| self.cluster.node(node).online && only.node(node))
     }
 
-    /// By node, in the order of the status section: the resources in its history that have failed.
+    /// Returns the failed resources of each node, in the order of the status section.
     fn failure_counts(&self, only: &Only) -> Vec<(NodeIndex, Vec<Counted<'a>>)> {
         let states = self.cluster.document.root().child("status");
         let states = states.into_iter().flat_map(|status| status.children_named("node_state"));
@@ -104,7 +104,7 @@ impl<'a> Teller<'_, 'a> {
         })
     }
 
-    /// The failed operations that are shown, by the node that recorded them.
+    /// Returns the failed operations to show, each with the node that recorded it.
     pub(super) fn shown_failures(&self, only: &Only) -> Vec<(NodeIndex, Element<'a>)> {
         let resource = |operation: Element<'_>| {
             let history = operation.parent().and_then(|history| history.attribute("id"));
@@ -166,7 +166,7 @@ fn failure_in_words(node: &str, operation: Element<'_>) -> String {
     words
 }
 
-/// What failed, in a sentence.
+/// Describes a failed operation in one sentence.
 fn brief_failure(node: &str, operation: Element<'_>) -> String {
     let interval =
         number(operation, "interval").and_then(|interval| u64::try_from(interval).ok()).unwrap_or(0);
@@ -210,7 +210,7 @@ fn brief_failure(node: &str, operation: Element<'_>) -> String {
 fn failure_xml(xml: &mut XmlWriter, node: &str, operation: Element<'_>) {
     let rc = small(operation, "rc-code");
     xml.open("failure");
-    // Old histories have ids only.
+    // Old history entries have an ID but no `operation_key`.
     let label = if operation.attribute("operation_key").is_some() { "op_key" } else { "id" };
     xml.attribute(label, key_of(operation));
     xml.attribute("node", node);
@@ -237,7 +237,7 @@ fn failure_xml(xml: &mut XmlWriter, node: &str, operation: Element<'_>) {
     xml.close();
 }
 
-/// A moment as `asctime` writes it, in UTC.
+/// Formats a time like `asctime`, in UTC.
 pub(super) fn moment(at: Seconds) -> String {
     let at = Fields::of(at);
     let pick = |names: &[&'static str], number: i64| {

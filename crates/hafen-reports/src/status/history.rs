@@ -1,4 +1,4 @@
-//! The operations that agents have done, by node and resource.
+//! Shows the operation history, by node and resource.
 
 use hafen_scheduler::cluster::{NodeIndex, Record, ResourceId, sorted_as_listed};
 use hafen_scheduler::exit_status;
@@ -10,7 +10,7 @@ use crate::xml::XmlWriter;
 /// The result of a probe that found nothing running.
 const NOT_RUNNING: i32 = 7;
 
-/// What a node did for a resource.
+/// The operation history of one resource on one node.
 struct Done<'a> {
     name: String,
     resource: Option<ResourceId>,
@@ -18,7 +18,7 @@ struct Done<'a> {
 }
 
 impl<'a> Teller<'_, 'a> {
-    /// By node, in the order of the status section.
+    /// Returns the histories to show for each node, in the order of the status section.
     fn operations(&self, only: &Only) -> Vec<(NodeIndex, Vec<Done<'a>>)> {
         let states = self.cluster.document.root().child("status");
         let states = states.into_iter().flat_map(|status| status.children_named("node_state"));

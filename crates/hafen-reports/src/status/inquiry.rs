@@ -1,4 +1,4 @@
-//! What `crm_resource` asks of a cluster: its resources, what agents did, why something does not run.
+//! The queries of `crm_resource`: resources, operation history, digests, and why a resource does not run.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,44 +14,41 @@ use super::failures::{moment, small};
 use super::{How, Listing, Only, Teller};
 use crate::xml::XmlWriter;
 
-/// Parameters that are secrets where an agent does not say which are.
+/// Parameters that count as private if the history does not list the agent's private ones.
 const SECRET: [&str; 3] = ["password", "passwd", "user"];
 
-/// The same told as text, and as XML elements side by side.
+/// The same output in two formats.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Told {
-    /// For people.
     pub text: String,
-    /// For programs.
+    /// A sequence of XML elements without a common root.
     pub xml: String,
 }
 
-/// What an agent is given when it is called for a resource past the cluster.
+/// The input for calling a resource's agent directly, bypassing the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AgentCall {
     /// `ocf`, `stonith`, ….
     pub class: String,
-    /// The agent's provider, if it has one.
     pub provider: Option<String>,
     /// The agent's name.
     pub kind: String,
-    /// The resource's name in histories.
+    /// The resource's name in the operation history.
     pub resource: String,
     /// The resource's parameters.
     pub parameters: BTreeMap<String, String>,
     /// Its meta attributes.
     pub meta: BTreeMap<String, String>,
-    /// How long it may take.
     pub timeout_ms: u64,
 }
 
-/// A cluster of which questions are asked. Resources are named by their ids, instances with their numbers.
+/// Answers queries about a cluster. Resources are named by ID, and clone instances with their number.
 pub struct Inquiry<'a> {
     run: Run<'a>,
 }
 
 impl<'a> Inquiry<'a> {
-    /// Takes a CIB in. `now` is in seconds since 1970.
+    /// Unpacks a CIB. `now` is in seconds since 1970.
     #[must_use]
     pub fn of(cib: &'a Cib, now: u64, options: Options) -> Self {
         Self { run: Run::of(cib, now, options) }
@@ -70,14 +67,14 @@ impl<'a> Inquiry<'a> {
             .or_else(|| cluster.resource_ids().find(|known| cluster.rsc(*known).id == id))
     }
 
-    /// Whether there is a node of that name, be it one that only a resource stands for.
+    /// Whether a node with this name exists, including one that is defined only by a resource.
     #[must_use]
     pub fn has_node(&self, name: &str) -> bool {
         let cluster = self.run.cluster();
         cluster.node_by_name(name).is_some_and(|node| !cluster.node(node).latent)
     }
 
-    /// The ids of all primitives (`-l`). What runs inside of a bundle comes after the parts of all its replicas.
+    /// Returns the IDs of all primitives (`-l`). A bundle's contained resource comes after the parts of all its replicas.
     #[must_use]
     pub fn primitives(&self) -> Vec<&str> {
         let cluster = self.run.cluster();
@@ -106,7 +103,8 @@ impl<'a> Inquiry<'a> {
         Told { text: out.text, xml: xml.finish() }
     }
 
-    /// A resource's state as `-q` and `-w` have it before its configuration: without what does not run of a group or clone.
+    /// Returns the state that `-q` and `-w` print before a resource's configuration. Inactive parts of a group or clone are
+    /// omitted.
     #[must_use]
     pub fn state(&self, id: &str) -> Told {
         let Some(resource) = self.resource(id) else { return Told::default() };
@@ -129,8 +127,8 @@ impl<'a> Inquiry<'a> {
         Told { text, xml: xml.finish() }
     }
 
-    /// The operations of a resource's history, of all of them where it is not named, and of one node or all: those since it
-    /// was started last (`-O`), or `all` (`-o`). `id` is the name in the history.
+    /// Lists the operations since each resource's last start (`-O`), or with `all` the whole history (`-o`). `id` is the name in
+    /// the history. `None` for `id` or `node` selects all resources or nodes.
     #[must_use]
     pub fn operations(&self, id: Option<&str>, node: Option<&str>, all: bool) -> Told {
         let (tell, cluster) = (self.teller(), self.run.cluster());
@@ -167,8 +165,9 @@ impl<'a> Inquiry<'a> {
         told
     }
 
-    /// The parameters of a resource's start on a node with the digests of all of them and of those that are no secrets;
-    /// `overrides` count instead of what is configured. Nothing of what is no primitive.
+    /// Returns the parameters of a resource's start on a node, with their digests: all, non-private and, if recorded,
+    /// non-reloadable. `overrides` replace configured values. Returns `None` if the resource is not a primitive or the node is
+    /// unknown.
     #[must_use]
     pub fn digests(&self, id: &str, node: &str, overrides: &[(String, String)]) -> Option<Told> {
         let (tell, cluster) = (self.teller(), self.run.cluster());
@@ -218,7 +217,7 @@ impl<'a> Inquiry<'a> {
         Some(told)
     }
 
-    /// Whether a resource runs, on a node or at all, and what of the configuration keeps it from that (`-Y`).
+    /// Reports whether a resource runs, on `node` or anywhere, and which settings prevent it (`-Y`).
     #[must_use]
     pub fn why(&self, id: Option<&str>, node: Option<&str>) -> Told {
         let (tell, cluster) = (self.teller(), self.run.cluster());
@@ -265,7 +264,7 @@ impl<'a> Inquiry<'a> {
         told
     }
 
-    /// How the agent of a resource is called; of a clone that of its first instance. Nothing of what has no agent.
+    /// Returns how to call a resource's agent, for a clone that of its first instance. Returns `None` if there is no agent.
     #[must_use]
     pub fn agent_call(&self, id: &str, task: &str) -> Option<AgentCall> {
         let cluster = self.run.cluster();
@@ -302,7 +301,7 @@ impl<'a> Inquiry<'a> {
         })
     }
 
-    /// What of the configuration keeps a resource as it is, if anything.
+    /// Reports the settings that keep a resource in its current state, if there are any.
     #[must_use]
     pub fn check(&self, id: &str) -> Told {
         let Some(resource) = self.resource(id) else { return Told::default() };
@@ -313,8 +312,8 @@ impl<'a> Inquiry<'a> {
         told
     }
 
-    /// The constraints that apply to a resource (or to what contains it, unless it is meant `alone`), and to those that are
-    /// colocated with it; with `all` also to those colocated with these, and so on.
+    /// Lists the constraints of a resource's top-level parent, or with `alone` of the resource itself, and those of colocated
+    /// resources. With `all`, follows colocations recursively.
     #[must_use]
     pub fn constraints(mut self, id: &str, all: bool, alone: bool) -> Told {
         let Some(resource) = self.resource(id) else { return Told::default() };
@@ -325,7 +324,7 @@ impl<'a> Inquiry<'a> {
     }
 }
 
-/// Names in the order of a table into which they were put one after the other.
+/// Returns the names in the iteration order of a GLib hash table into which they were inserted in this order.
 fn in_table_order(mut names: Vec<&str>) -> Vec<String> {
     let mut known = BTreeSet::new();
     names.retain(|name| known.insert(*name));
@@ -341,7 +340,8 @@ fn parameters_xml(xml: &mut XmlWriter, parameters: &Values, order: &[String]) {
     xml.close();
 }
 
-/// The operation whose parameters are on record: the last that brought a resource up or looked at it, else the last.
+/// Returns the operation whose parameters are on record: the last non-recurring one other than a stop, demote or notify, or else
+/// the last non-recurring one.
 fn task_with_parameters<'r>(operations: &[Record<'r>]) -> &'r str {
     let once = || operations.iter().rev().filter(|record| record.interval_ms == 0);
     let up = once().find(|record| !matches!(record.task, "stop" | "demote" | "notify"));
@@ -370,7 +370,7 @@ impl<'a> Teller<'_, 'a> {
         xml.close();
     }
 
-    /// The resource that a history's name means; of instances that are all alike the first.
+    /// Finds the resource for a name in the history. For an anonymous clone, returns the first instance.
     fn resource_of_history(&self, name: &str) -> Option<ResourceId> {
         let base = base_name(name);
         let is_it = |known: &ResourceId| {
@@ -408,13 +408,13 @@ impl<'a> Teller<'_, 'a> {
         words + &format!("): {}\n", execution_status(small(operation, "op-status")))
     }
 
-    /// What a node remembers of a resource.
+    /// Returns a node's `lrm_resource` element for a resource.
     fn history_of(&self, resource: ResourceId, node: NodeIndex) -> Option<Element<'a>> {
         let states = self.cluster.document.root().child("status")?;
         let state = states
             .children_named("node_state")
             .find(|state| self.cluster.node_of_state(*state) == Some(node))?;
-        // Pacemaker looks for the number of an instance, too, and so finds nothing of those that are alike.
+        // Like Pacemaker, search with the instance number, which finds nothing for anonymous clones.
         let name = &self.cluster.rsc(resource).id;
         let mut histories = state.child("lrm")?.child("lrm_resources")?.children_named("lrm_resource");
         histories.find(|history| history.attribute("id") == Some(name))
@@ -438,7 +438,8 @@ impl<'a> Teller<'_, 'a> {
         )
     }
 
-    /// What of the configuration keeps a resource as it is: its own options and those it inherits, told by the outermost name.
+    /// Reports the settings that keep a resource in its current state, including inherited ones, under the name of its top-level
+    /// parent.
     fn add_check(&self, resource: ResourceId, text: &mut String, xml: &mut XmlWriter) {
         let top = self.cluster.top_of(resource);
         let name = &self.cluster.rsc(top).id;

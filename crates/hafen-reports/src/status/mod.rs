@@ -26,17 +26,17 @@ use crate::Format;
 pub use inquiry::{AgentCall, Inquiry, Told};
 pub use monitor::{MonitorView, Sections};
 
-/// Tells the state of a cluster, by the methods of this module's files.
+/// Formatter for the state of a cluster. Its methods are spread over this module's files.
 #[derive(Clone, Copy)]
 pub(crate) struct Teller<'c, 'a> {
     pub(crate) cluster: &'c Cluster<'a>,
 }
 
-/// What of the state to show, and how.
+/// Options of the status output.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct StatusOptions {
     pub(crate) format: Format,
-    /// It is the state that a simulated transition leads to.
+    /// Whether this is the state after a simulated transition.
     pub(crate) revised: bool,
     /// Node attributes too (`-A`).
     pub(crate) attributes: bool,
@@ -44,15 +44,15 @@ pub(crate) struct StatusOptions {
     pub(crate) fail_counts: bool,
 }
 
-/// What of a cluster is shown: everything where a part is `None`.
+/// Filter for the nodes and resources to show. `None` selects all.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Only {
     pub(super) nodes: Option<BTreeSet<NodeIndex>>,
-    /// With all that contains them, and that they contain.
+    /// The selected resources, with their parents and members.
     pub(super) resources: Option<BTreeSet<ResourceId>>,
-    /// Those alone that were asked for.
+    /// Only the resources that were selected explicitly.
     named: Option<BTreeSet<ResourceId>>,
-    /// Those of which the host that answers cannot know whether they run.
+    /// Resources whose state the responding host cannot know.
     pub(super) unknown: BTreeSet<ResourceId>,
 }
 
@@ -74,29 +74,29 @@ impl Only {
 #[derive(Clone, Copy, Debug)]
 #[allow(clippy::struct_excessive_bools, reason = "independent switches")]
 pub(super) struct How<'h> {
-    /// With the operations that are under way.
+    /// Show pending operations.
     pub(super) pending: bool,
-    /// With what does not run.
+    /// Show inactive resources.
     pub(super) inactive: bool,
     /// A line for each instance of a clone.
     pub(super) detail: bool,
     /// Counts by agent instead of names.
     pub(super) brief: bool,
-    /// With the administrator's descriptions.
+    /// Show the resources' descriptions.
     pub(super) description: bool,
-    /// With the nodes where they run.
+    /// Show the nodes where resources run.
     pub(super) placed: bool,
     pub(super) only: &'h Only,
 }
 
 impl<'h> How<'h> {
-    /// As `crm_simulate` shows them.
+    /// Returns the options that `crm_simulate` uses.
     pub(super) fn simulated(pending: bool, only: &'h Only) -> How<'h> {
         How { pending, inactive: true, detail: false, brief: false, description: false, placed: true, only }
     }
 }
 
-/// How many instances there are, and how many of them an administrator or a failure keeps from running.
+/// Number of resource instances: in total, disabled by an administrator, and blocked by a failure.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct InstanceCounts {
     pub(super) instances: usize,
@@ -111,11 +111,11 @@ pub(crate) struct Listing {
     pub(super) html: bool,
 }
 
-/// Words of one look: a class of the page's style sheet, or none.
+/// A CSS class, which may be empty, and the text that it styles.
 pub(super) type Span = (&'static str, String);
 
 impl Listing {
-    /// Adds an item so many lists deep.
+    /// Adds an item at the nesting level `depth`.
     pub(crate) fn item(&mut self, depth: usize, words: &str) {
         if self.html { self.line(depth, &content(words)) } else { self.line(depth, words) }
     }
@@ -138,13 +138,13 @@ impl Listing {
         }
     }
 
-    /// The same for a list about a node.
+    /// Adds the title of a list about a node.
     pub(super) fn node_title(&mut self, depth: usize, name: &str) {
         let words = if self.html { format!("{name}:") } else { format!("Node: {name}") };
         self.title(depth, &words);
     }
 
-    /// Adds an item whose words look different.
+    /// Adds an item that consists of differently styled spans.
     pub(super) fn spans(&mut self, depth: usize, spans: &[Span]) {
         let of = |(class, words): &Span| match *class {
             _ if !self.html => words.clone(),
@@ -161,14 +161,13 @@ impl Listing {
     }
 }
 
-/// Text as the content of an element of HTML.
+/// Escapes text for the content of an HTML element.
 fn content(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
 impl<'a> Teller<'_, 'a> {
-    /// The state that the CIB describes, as a whole section: `Current cluster status:`, or `<cluster_status>`
-    /// It is meant to be asked of a cluster that was unpacked, before anything is planned.
+    /// Returns the whole status section, as text or XML. Call it after the cluster is unpacked and before anything is planned.
     pub(crate) fn status(&self, options: StatusOptions) -> String {
         match options.format {
             Format::Text => self.status_text(options),
@@ -246,7 +245,7 @@ impl<'a> Teller<'_, 'a> {
         counts
     }
 
-    /// What people are told before the state: that the cluster does nothing, and how many instances are kept from running.
+    /// Returns the text before the status: a warning in maintenance mode, and the number of disabled and blocked instances.
     pub(crate) fn status_preface(&self) -> String {
         let mut text = String::new();
         if self.cluster.properties.maintenance {
@@ -262,7 +261,7 @@ impl<'a> Teller<'_, 'a> {
         text
     }
 
-    /// `1 of 5 resource instances DISABLED and 0 BLOCKED ...`; nothing where there is nothing to tell.
+    /// Returns the line `1 of 5 resource instances DISABLED and 0 BLOCKED ...`, or `None` if both counts are zero.
     fn instance_counts_line(&self) -> Option<String> {
         let InstanceCounts { instances, disabled, blocked } = self.instance_counts();
         (disabled > 0 || blocked > 0).then(|| {

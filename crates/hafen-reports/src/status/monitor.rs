@@ -11,104 +11,96 @@ use super::rest::{bans_xml, list_bans};
 use super::{How, InstanceCounts, Listing, Only, Teller};
 use crate::xml::XmlWriter;
 
-/// Parts of what `crm_mon` shows.
+/// A set of sections of the output of `crm_mon`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Sections(u32);
 
 impl Sections {
     /// The messaging layer.
     pub const STACK: Sections = Sections(1);
-    /// Who leads the cluster.
+    /// The current DC.
     pub const DC: Sections = Sections(1 << 1);
-    /// When it was looked at, and when the configuration changed.
+    /// The times of this report and of the last configuration change.
     pub const TIMES: Sections = Sections(1 << 2);
-    /// How many nodes and resources there are.
+    /// The number of nodes and resources.
     pub const COUNTS: Sections = Sections(1 << 3);
     /// Cluster options.
     pub const OPTIONS: Sections = Sections(1 << 4);
-    /// Whether resources are left alone.
+    /// The warning that resource management is disabled.
     pub const MAINTENANCE: Sections = Sections(1 << 5);
-    /// Nodes.
     pub const NODES: Sections = Sections(1 << 6);
-    /// Resources.
     pub const RESOURCES: Sections = Sections(1 << 7);
     /// Attributes of nodes.
     pub const ATTRIBUTES: Sections = Sections(1 << 8);
     /// Failure counts.
     pub const FAIL_COUNTS: Sections = Sections(1 << 9);
-    /// What agents did.
+    /// The operation history.
     pub const OPERATIONS: Sections = Sections(1 << 10);
-    /// What failed.
+    /// Failed operations.
     pub const FAILURES: Sections = Sections(1 << 11);
-    /// Failed fencing.
     pub const FENCING_FAILED: Sections = Sections(1 << 12);
-    /// Successful fencing.
     pub const FENCING_SUCCEEDED: Sections = Sections(1 << 13);
-    /// Fencing under way.
     pub const FENCING_PENDING: Sections = Sections(1 << 14);
-    /// Tickets.
     pub const TICKETS: Sections = Sections(1 << 15);
     /// Negative location constraints.
     pub const BANS: Sections = Sections(1 << 16);
-    /// All of them.
     pub const ALL: Sections = Sections((1 << 17) - 1);
 
-    /// Whether any of the other's parts is in it.
+    /// Whether the sets have a section in common.
     #[must_use]
     pub const fn has(self, other: Sections) -> bool {
         self.0 & other.0 != 0
     }
 
-    /// The parts of both.
+    /// Returns the union of both sets.
     #[must_use]
     pub const fn with(self, other: Sections) -> Sections {
         Sections(self.0 | other.0)
     }
 
-    /// Without the other's parts.
+    /// Returns this set without the sections of `other`.
     #[must_use]
     pub const fn without(self, other: Sections) -> Sections {
         Sections(self.0 & !other.0)
     }
 }
 
-/// What `crm_mon` shows, and how.
+/// The display options of `crm_mon`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[allow(clippy::struct_excessive_bools, reason = "independent switches of a command line")]
 pub struct MonitorView {
-    /// What to show.
     pub sections: Sections,
-    /// Resources below their nodes.
+    /// Group resources by node.
     pub by_node: bool,
-    /// What does not run, too.
+    /// Also show inactive resources.
     pub inactive: bool,
     /// Counts by agent instead of names.
     pub brief: bool,
-    /// Ids of nodes, every instance of a clone, failures in full.
+    /// Show node IDs, every clone instance, and failures in full.
     pub detail: bool,
-    /// Administrators' descriptions of resources.
+    /// Show the resources' descriptions.
     pub description: bool,
-    /// When operations ran, and for how long.
+    /// Show when operations ran, and for how long.
     pub timing: bool,
-    /// Items are the content of elements of HTML, instead of text.
+    /// Produce HTML content instead of plain text.
     pub html: bool,
-    /// What the constraints that are shown begin with.
+    /// Show only the bans whose IDs have this prefix.
     pub ban_prefix: String,
     /// Only this node, or those with this tag.
     pub node: Option<String>,
     /// Only this resource, or those with this tag.
     pub resource: Option<String>,
-    /// Resources of which the host that answers cannot know whether they run.
+    /// Resources whose state the responding host cannot know.
     pub unknown: BTreeSet<String>,
-    /// The time as it is printed.
+    /// The current time, already formatted.
     pub now_words: String,
-    /// Who answers, where a cluster does.
+    /// The responding host, if the CIB comes from a running cluster.
     pub host: Option<String>,
-    /// How the CIB is taken in.
+    /// Scheduler options for unpacking the CIB.
     pub options: Options,
 }
 
-/// A node's name, with its id where that is asked for and tells more.
+/// Returns a node's name, and with `with_id` also its ID if that differs.
 pub(super) fn named(node: &Node, with_id: bool) -> String {
     if with_id && node.id != node.uname {
         format!("{} ({})", node.uname, node.id)
@@ -118,7 +110,7 @@ pub(super) fn named(node: &Node, with_id: bool) -> String {
 }
 
 impl MonitorView {
-    /// A node's name, with its id where that is asked for.
+    /// Returns a node's name, with its ID in the detailed view.
     pub(super) fn node_name(&self, node: &Node) -> String {
         named(node, self.detail)
     }
@@ -135,7 +127,7 @@ impl MonitorView {
         }
     }
 
-    /// The state as text. `now` is in seconds since 1970; `fencing` is a section that is drawn elsewhere.
+    /// Returns the state as text. `now` is in seconds since 1970. `fencing` is the fencing section, formatted by the caller.
     #[must_use]
     pub fn text(&self, cib: &Cib, now: u64, fencing: &str) -> String {
         let (run, counts) = unpacked(cib, now, self);
@@ -172,7 +164,7 @@ impl MonitorView {
         page.text
     }
 
-    /// The state as XML elements side by side.
+    /// Returns the state as a sequence of XML elements without a common root.
     #[must_use]
     pub fn xml(&self, cib: &Cib, now: u64, fencing: &str) -> String {
         let (run, counts) = unpacked(cib, now, self);
@@ -197,8 +189,8 @@ impl MonitorView {
     }
 }
 
-/// A cluster and its counts. Where constraints are shown they have their effect after the counting, as in Pacemaker: a ticket
-/// that was lost may keep resources as they are.
+/// Unpacks the cluster and counts its instances. If bans are shown, constraints are applied only after the counting, as in
+/// Pacemaker. That matters because a lost ticket may block resources.
 fn unpacked<'a>(cib: &'a Cib, now: u64, view: &MonitorView) -> (Run<'a>, InstanceCounts) {
     let mut run = Run::of(cib, now, view.options);
     let counts = Teller { cluster: run.cluster() }.instance_counts();
@@ -216,7 +208,7 @@ struct Page {
 }
 
 impl Page {
-    /// Adds a list, if `list` says that there is something in it. Its title is no item.
+    /// Adds a section if `list` returns `true`. Its title has no bullet.
     fn section(&mut self, list: impl FnOnce(&mut Listing) -> bool) {
         let mut out = Listing { text: String::new(), html: self.html };
         if list(&mut out) {
@@ -279,14 +271,14 @@ impl Teller<'_, '_> {
         Only { nodes, resources, named, unknown }
     }
 
-    /// Whether it is the instance that a name without a number means where instances differ.
+    /// Whether `id` is the first instance of a unique clone, which is selected by `name` without an instance number.
     fn is_first(&self, id: ResourceId, name: &str) -> bool {
         let clone = self.cluster.rsc(id).parent.map(|parent| self.cluster.rsc(parent));
         clone.is_some_and(|clone| clone.unique && clone.children.first() == Some(&id))
             && hafen_scheduler::cluster::base_name(&self.cluster.rsc(id).id) == name
     }
 
-    /// Whether a resource without a parent is listed.
+    /// Whether a top-level resource is listed.
     fn is_listed(&self, top: ResourceId, view: &MonitorView, inactive: bool, only: &Only) -> bool {
         let some = self.cluster.is_active(top, false);
         if self.cluster.rsc(top).orphan && !some
@@ -362,7 +354,7 @@ impl Teller<'_, '_> {
         let node = self.cluster.node(index);
         let mut name = view.node_name(node);
         if node.guest && view.detail {
-            // With the node that runs its machine; the connection may be elsewhere.
+            // Append the host that runs the guest. Its connection resource may run elsewhere.
             let machine = self.cluster.machine_of(index);
             let host = machine.and_then(|machine| self.cluster.rsc(machine).running_on.first());
             name = format!("{name}@{}", host.map_or("", |host| &self.cluster.node(*host).uname));
@@ -444,7 +436,7 @@ impl Teller<'_, '_> {
             xml.close();
         }
         if has(Sections::RESOURCES) {
-            // What a filter by resources keeps back opens the list all the same.
+            // The list is opened even if the resource filter removes all its entries.
             let any = Only { resources: None, ..only.clone() };
             if self.cluster.top.iter().any(|top| self.is_listed(*top, view, true, &any)) {
                 xml.open("resources");

@@ -1,11 +1,11 @@
-//! The list of nodes: those of whom something special is to be said, then the others together.
+//! The node list: one line for each node in an unusual state, then the other nodes grouped by state.
 
 use hafen_scheduler::cluster::{Node, NodeIndex, by_name};
 use hafen_scheduler::score::INFINITY;
 
 use super::{Listing, Only, Span, Teller};
 
-/// How a node's health stands.
+/// A node's health, worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Health {
     Red,
@@ -35,7 +35,7 @@ impl Teller<'_, '_> {
             let name = node.uname.as_str();
             match self.node_state(index) {
                 State::Online if node.guest => guests_online.push(name),
-                // A guest that is off is a machine that is off, and that is told elsewhere.
+                // An offline guest node means that its VM is stopped, which is shown elsewhere.
                 State::Offline if node.guest => {}
                 State::Online if node.remote => remote_online.push(name),
                 State::Online => online.push(name),
@@ -61,7 +61,8 @@ impl Teller<'_, '_> {
         }
     }
 
-    /// The worst of a node's health attributes. Scores count as colours as far as the options give colours scores.
+    /// Returns the worst of a node's health attributes. Numeric values are mapped to colours by the scores that the health
+    /// options assign.
     pub(super) fn health_of(&self, node: NodeIndex) -> Health {
         let option = |name: &str| self.cluster.properties.values.get(name).map(String::as_str);
         let score = |name: &str, default: i32| {
@@ -93,7 +94,7 @@ impl Teller<'_, '_> {
         healths.min().unwrap_or(Health::Green)
     }
 
-    /// A node's state in words, whatever it is.
+    /// Returns a node's state as text.
     pub(super) fn node_words(&self, index: NodeIndex) -> String {
         match self.node_state(index) {
             State::Online => "online".to_owned(),
@@ -136,7 +137,7 @@ impl Teller<'_, '_> {
         State::Special(format!("{words}{health}"))
     }
 
-    /// What is to be said of the health of a node that is online, and how it looks.
+    /// Returns the CSS class and the text for an online node whose health is red or yellow.
     fn health_words(&self, index: NodeIndex) -> Option<(&'static str, &'static str)> {
         match self.health_of(index) {
             _ if !self.cluster.node(index).online => None,
@@ -146,7 +147,7 @@ impl Teller<'_, '_> {
         }
     }
 
-    /// A node's state on a page of HTML.
+    /// Returns a node's state as HTML spans.
     pub(super) fn node_spans(&self, index: NodeIndex, detail: bool) -> Vec<Span> {
         let node = self.cluster.node(index);
         let mut spans = vec![if node.online { ("online", " online") } else { ("offline", " OFFLINE") }];
@@ -173,7 +174,7 @@ impl Teller<'_, '_> {
         spans
     }
 
-    /// What a member's version can do. Nodes older than that do not tell.
+    /// Returns the feature set of an online cluster member. Versions before 3.15.1 do not report it.
     pub(super) fn feature_set(&self, index: NodeIndex) -> Option<&str> {
         let node = self.cluster.node(index);
         (node.online && node.expected_up && !node.remote)
@@ -181,7 +182,7 @@ impl Teller<'_, '_> {
     }
 }
 
-/// What a line about a node begins with.
+/// Returns the label that begins a node's line.
 pub(super) fn kind(node: &Node) -> &'static str {
     match (node.remote, node.guest) {
         (_, true) => "GuestNode",
@@ -190,10 +191,10 @@ pub(super) fn kind(node: &Node) -> &'static str {
     }
 }
 
-/// A node's state, as far as lists are concerned.
+/// A node's state, as grouped in the node list.
 enum State {
     Online,
     Offline,
-    /// Worth a line of its own.
+    /// An unusual state, which gets its own line.
     Special(String),
 }

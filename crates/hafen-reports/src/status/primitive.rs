@@ -1,4 +1,4 @@
-//! The line of a primitive: what it is, its state, where it runs, and what is special about it.
+//! The line of a primitive: its agent, state, node and flags.
 
 use hafen_scheduler::cluster::{NodeIndex, ResourceId, Role};
 
@@ -15,7 +15,7 @@ impl Teller<'_, '_> {
         out.spans(depth, &[(self.look(resource), words)]);
     }
 
-    /// Whether a resource is the connection to a node inside of a machine or container: who looks at those sees it, too.
+    /// Whether a resource is the connection to a guest node or bundle node. It is implied by the line of its VM or container.
     fn is_implied_connection(&self, resource: ResourceId) -> bool {
         let known = self.cluster.rsc(resource);
         known.guest_of.is_some() || known.is_connection() && known.bundle.is_some()
@@ -40,7 +40,7 @@ impl Teller<'_, '_> {
         format!("{}\t({})", self.cluster.shown_name(resource), self.cluster.agent_of(resource))
     }
 
-    /// Adds its state, as one that runs at those places.
+    /// Appends the state of a resource, shown as running on `places`.
     pub(super) fn add_state(
         &self,
         words: &mut String,

@@ -15,7 +15,7 @@ struct Ticket<'a> {
     state: Option<Element<'a>>,
     granted: bool,
     standby: bool,
-    /// When it was granted last, if it was.
+    /// Time of the last grant, if there was one.
     last: Option<i64>,
 }
 
@@ -24,7 +24,7 @@ pub(super) struct Ban {
     id: String,
     resource: String,
     node: String,
-    /// The node as text names it.
+    /// The node's name for the text output.
     node_words: String,
     score: i32,
     promoted: bool,
@@ -105,7 +105,7 @@ impl<'a> Teller<'_, 'a> {
         xml.close();
     }
 
-    /// Constraints with negative scores, the last first; of a cluster whose constraints were unpacked.
+    /// Returns the location constraints with negative scores, last first. The cluster's constraints must be unpacked.
     pub(super) fn bans(&self, only: &Only, view: &MonitorView) -> Vec<Ban> {
         let mut bans = Vec::new();
         for location in self.cluster.locations.iter().rev() {

@@ -1,4 +1,4 @@
-//! What a cluster is, in a few lines: who leads it, when it changed, and how much there is.
+//! The cluster summary: the DC, the last change, the counts of nodes and resources, and the options.
 
 use hafen_scheduler::cluster::{NoQuorumPolicy, Node};
 
@@ -23,7 +23,7 @@ impl Teller<'_, '_> {
         self.option("cluster-infrastructure").unwrap_or("unknown")
     }
 
-    /// Whether the members are of different versions.
+    /// Whether the online members have different feature sets.
     fn mixed(&self) -> bool {
         let online = self.cluster.nodes.iter().filter(|node| node.online && node.expected_up && !node.remote);
         let mut versions: Vec<_> = online.map(|node| node.attributes.get("#feature-set")).collect();
@@ -130,7 +130,7 @@ impl Teller<'_, '_> {
         .into_iter()
     }
 
-    /// Cluster options on a page of HTML.
+    /// Lists the cluster options for HTML output.
     pub(super) fn list_options(&self, out: &mut Listing) {
         out.title(0, "Config Options");
         for line in self.option_lines() {

@@ -1,11 +1,11 @@
-//! What the lists say about a resource, whatever their format.
+//! Helpers that all output formats share.
 
 use hafen_scheduler::cluster::{NodeIndex, ResourceId, Role};
 
 use super::Teller;
 
 impl Teller<'_, '_> {
-    /// As `wanted_role`; of something made of parts that does not say, the first part's.
+    /// Like `wanted_role`, but a group or clone without `target-role` takes that of its first child.
     pub(super) fn configured_role(&self, resource: ResourceId) -> Option<Role> {
         self.target_role_text(resource).and_then(Role::parse)
     }
@@ -16,7 +16,7 @@ impl Teller<'_, '_> {
         own(resource).or_else(|| own(*self.cluster.rsc(resource).children.first()?))
     }
 
-    /// Whether the administrator keeps it from running, or from being promoted.
+    /// Whether `target-role` keeps the resource from running or from being promoted.
     pub(super) fn is_disabled(&self, resource: ResourceId) -> bool {
         match self.cluster.wanted_role(resource) {
             Some(Role::Stopped) => true,
@@ -25,7 +25,7 @@ impl Teller<'_, '_> {
         }
     }
 
-    /// Names of nodes as people sort them.
+    /// Returns the names of the nodes in natural sort order.
     pub(super) fn sorted_names(&self, nodes: impl Iterator<Item = NodeIndex>) -> Vec<&str> {
         let mut names: Vec<&str> = nodes.map(|node| self.cluster.node(node).uname.as_str()).collect();
         names.sort_by(|left, right| hafen_scheduler::cluster::by_name(left, right));

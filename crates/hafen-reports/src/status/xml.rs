@@ -39,7 +39,7 @@ impl Teller<'_, '_> {
         xml.finish()
     }
 
-    /// With `running`, what runs there is inside.
+    /// Writes a node's element. With `running`, it contains the resources that run on the node.
     pub(super) fn node_xml(&self, xml: &mut XmlWriter, index: NodeIndex, running: Option<How<'_>>) {
         let node = self.cluster.node(index);
         xml.open("node");
@@ -139,7 +139,7 @@ impl Teller<'_, '_> {
         let group = self.cluster.rsc(id);
         xml.open("group");
         xml.attribute("id", &group.id);
-        // Pacemaker counts from the first one that is shown.
+        // Pacemaker counts from the first member that is shown.
         let members = group.children.iter().skip_while(|member| !self.member_fits(**member, how));
         xml.attribute("number_resources", &members.clone().count().to_string());
         xml.flag("maintenance", group.maintenance);

@@ -1,10 +1,10 @@
-//! The fuzz target's body over the project's own cases, and over seeded mutations of them.
+//! Runs the fuzz target on the project's own cases, and on seeded mutations of them.
 
 use std::path::Path;
 
 use hafen_reports::fuzzing;
 
-/// Mutations of each case; `HAFEN_FUZZ_MUTATIONS` asks for more.
+/// Number of mutations of each case. `HAFEN_FUZZ_MUTATIONS` overrides it.
 const MUTATIONS: usize = 12;
 
 /// Values that matter to a scheduler.
@@ -53,7 +53,7 @@ const VALUES: &[&str] = &[
     "migration-threshold",
 ];
 
-/// SplitMix64: a seed gives the same numbers everywhere.
+/// SplitMix64, which gives the same numbers for a seed on every platform.
 struct Numbers(u64);
 
 impl Numbers {
@@ -80,13 +80,13 @@ fn cases() -> Vec<(String, String)> {
     cases
 }
 
-/// The places of attributes' values.
+/// Returns the byte ranges of attribute values.
 fn values(source: &str) -> Vec<(usize, usize)> {
     let starts = source.match_indices("=\"").map(|(at, _)| at + 2);
     starts.filter_map(|at| Some((at, at + source[at..].find('"')?))).collect()
 }
 
-/// The places of elements without content.
+/// Returns the byte ranges of empty elements.
 fn leaves(source: &str) -> Vec<(usize, usize)> {
     let ends = source.match_indices("/>").map(|(at, _)| at + 2);
     ends.filter_map(|end| Some((source[..end].rfind('<')?, end))).collect()
@@ -97,7 +97,7 @@ fn mutated(source: &str, numbers: &mut Numbers) -> String {
     for _ in 0..=numbers.below(4) {
         let (values, leaves) = (values(&text), leaves(&text));
         match numbers.below(6) {
-            // A value from the list, or from elsewhere in the same CIB.
+            // Replace a value with one from `VALUES`, or from elsewhere in the same CIB.
             0..=3 if !values.is_empty() => {
                 let (from, to) = values[numbers.below(values.len())];
                 let new = if numbers.below(2) == 0 {
@@ -108,7 +108,7 @@ fn mutated(source: &str, numbers: &mut Numbers) -> String {
                 };
                 text.replace_range(from..to, &new);
             }
-            // An element gone, or there twice.
+            // Delete an element or, in the next arm, duplicate one.
             4 if !leaves.is_empty() => {
                 let (from, to) = leaves[numbers.below(leaves.len())];
                 text.replace_range(from..to, "");
@@ -141,7 +141,7 @@ fn cases_and_their_mutations_are_borne() {
     }
 }
 
-/// Inputs on which libFuzzer broke a promise once.
+/// Regression test with the inputs on which libFuzzer found a failure.
 #[test]
 fn what_was_found_once_is_borne() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("found");

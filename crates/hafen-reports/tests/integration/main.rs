@@ -1,4 +1,4 @@
-//! The reports against recorded output.
+//! Compares the reports with recorded output.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests of a shell")]
 
 mod common;

@@ -1,5 +1,6 @@
-//! Pacemaker's cases that hold must go on holding. The cases lie beside the project, or where `HAFEN_SCHEDULER_CASES`
-//! says, and are not part of it; without them these tests are skipped. `HAFEN_UPDATE_RATCHET=1` adds what holds now.
+//! Pacemaker's scheduler cases that pass must keep passing. The cases are not part of the project: they are in a folder beside
+//! it, or in `HAFEN_SCHEDULER_CASES`. Without them, these tests are skipped. `HAFEN_UPDATE_RATCHET=1` adds the passing cases to
+//! the lists.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -16,7 +17,7 @@ fn list(level: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("ratchet").join(level)
 }
 
-/// The switches with which a case is run, from its line in the listing.
+/// Returns the extra command-line options of a case, from its entry in the listing.
 fn extra_arguments(listing: &str, name: &str) -> Vec<String> {
     let Some(at) = listing.find(&format!("\"name\": \"{name}\"")) else { return Vec::new() };
     let rest = &listing[at..];
@@ -106,7 +107,7 @@ fn no_case_that_held_is_lost() {
     }
 }
 
-/// What a driver relies on holds for every plan, right or not.
+/// Every plan has the properties that the driver relies on, whether or not it matches Pacemaker's.
 #[test]
 fn every_plan_is_sound() {
     let Some(folder) = hafen_testing::require_scheduler_cases() else { return };

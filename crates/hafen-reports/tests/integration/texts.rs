@@ -1,12 +1,12 @@
-//! What `crm_simulate` prints: a folder a case, with a CIB, Pacemaker's own text and XML, and the command line where that
-//! is not `-S`.
+//! The output of `crm_simulate`. Each case is a folder with a CIB, Pacemaker's output as text and XML, and the arguments if they
+//! are not `-S`.
 
 use std::path::Path;
 
 use hafen_cib::Cib;
 use hafen_reports::crm_simulate::{Arguments, run};
 
-/// The time of what is played out; the CIBs have an execution date of their own.
+/// The time of the simulated operations. The CIBs have their own execution date.
 const NOW: u64 = 1_700_000_000;
 
 #[test]
@@ -23,7 +23,7 @@ fn every_text_is_pacemakers() {
             let switches = std::fs::read_to_string(case.join("arguments")).unwrap_or("-S".to_owned());
             let words = ["-x", "cib.xml"].into_iter().chain(switches.split_whitespace()).chain(format);
             let arguments = Arguments::parse(words.map(str::to_owned)).expect("a command line");
-            // Pacemaker 3.0.0 loses what follows upon injections in XML: there is nothing to compare with.
+            // In XML, Pacemaker 3.0.0 drops the output that follows injections, so there is nothing to compare with.
             if file == "xml" && switches.contains("-d ") {
                 continue;
             }

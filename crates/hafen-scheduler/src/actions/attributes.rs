@@ -1,4 +1,4 @@
-//! An action's attributes in the graph: parameters, and `CRM_meta_*`.
+//! The attributes of an action in the transition graph: its parameters and `CRM_meta_*`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,10 +7,11 @@ use crate::input::nvpairs::{self, Values};
 use crate::model::{ActionId, Cluster, NodeIndex, ResourceId, Task, Variant};
 use crate::plan::{Attributes, NodeRef, ResourceRef};
 
-/// What decides about the attributes that actions of a resource have in common: its node only where rules look at that.
+/// Cache key for the attributes that actions of one resource share: node (only if the parameters may depend on it), task,
+/// cancelled task, interval in milliseconds, expected exit code.
 type Kind = (Option<NodeIndex>, Task, Task, u64, Option<u8>);
 
-/// What the actions of a plan share. Each part is made when it is first asked for.
+/// Cache of the values that the actions of a plan share. Each entry is computed on first use.
 pub(crate) struct Shared {
     nodes: Vec<OfNode>,
     resources: Vec<OfResource>,
@@ -26,7 +27,7 @@ struct OfNode {
 #[derive(Clone, Default)]
 struct OfResource {
     name: Option<Arc<ResourceRef>>,
-    /// Whether its parameters differ from node to node.
+    /// Whether the resource's parameters may differ between nodes; `None` until computed.
     varies: Option<bool>,
     kinds: BTreeMap<Kind, Arc<Values>>,
 }
@@ -84,7 +85,7 @@ impl<'a> Cluster<'a> {
         Attributes::new(kind, node, own)
     }
 
-    /// What all actions of a resource have that are of the same kind.
+    /// Returns the attributes shared by all actions of the resource that have the same `Kind`.
     fn kind_attributes(&self, action: ActionId, resource: ResourceId) -> Values {
         let known = self.act(action);
         let mut attributes = Values::new();
@@ -116,7 +117,8 @@ impl<'a> Cluster<'a> {
         attributes
     }
 
-    /// What an agent in a guest is told of the guest's host: of the old one on the way down, of the new one on the way up.
+    /// Returns the attributes that name a guest node's host for an agent inside it: the current host for a stop or demotion, the
+    /// assigned host for a start, promotion or monitor.
     fn host_attributes(&self, action: ActionId) -> Vec<(String, String)> {
         let known = self.act(action);
         let (Some(resource), Some(guest)) =
@@ -138,7 +140,7 @@ impl<'a> Cluster<'a> {
             .collect()
     }
 
-    /// Whether a resource's parameters have rules, which may look at the node.
+    /// Whether a resource's parameters have rules, which may depend on the node.
     fn parameters_vary(&self, resource: ResourceId) -> bool {
         std::iter::successors(Some(resource), |at| self.rsc(*at).parent.or(self.rsc(*at).bundle)).any(|at| {
             let known = self.rsc(at);
@@ -153,7 +155,7 @@ impl<'a> Cluster<'a> {
         Values::from([pair("CRM_meta_on_node", &node.uname), pair("CRM_meta_on_node_uuid", &node.id)])
     }
 
-    /// What instances know of their clone; the number only primitives do.
+    /// Adds the clone's options to the attributes of an instance. Only primitives get the instance number.
     fn add_clone_attributes(&self, resource: ResourceId, attributes: &mut Values) {
         let Some(clone) = self.clone_of(resource) else { return };
         let Some(options) = &self.rsc(clone).clone else { return };

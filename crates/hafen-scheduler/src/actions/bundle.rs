@@ -1,4 +1,4 @@
-//! A bundle's own pseudo-actions, and how its parts hang between them.
+//! The pseudo-actions of a bundle, the ordering of its parts between them, and its probes.
 
 use crate::model::{Cluster, NodeIndex, Replica, ResourceId, Task};
 use crate::order::End;
@@ -43,7 +43,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// The clone's changes lie between the bundle's.
+    /// Orders the clone's pseudo-actions for `tasks` between the bundle's begin and end pseudo-actions.
     fn enclose(&mut self, bundle: ResourceId, clone: ResourceId, tasks: [Task; 2]) {
         for task in tasks {
             self.order_tasks((bundle, task), (clone, task), THEN_IMPLIES_FIRST_GRAPHED);
@@ -79,7 +79,7 @@ impl Cluster<'_> {
             for part in ip.into_iter().chain(inside.filter(|_| own == Some(node))) {
                 self.probe_primitive(part, node, probing);
             }
-            // No container starts on a host that may run another one of the bundle.
+            // No container starts on a host until the probes show that the host runs no other container of the bundle.
             if self.probe_primitive(container, node, probing).is_some() && alone_on_host {
                 for other in self.instances(bundle).filter(|other| *other != container).collect::<Vec<_>>() {
                     self.order_tasks(
@@ -89,7 +89,7 @@ impl Cluster<'_> {
                     );
                 }
             }
-            // The address of the connection is known once the container has a place.
+            // The connection's address is known only once the container is assigned to a host.
             if let Some(probe) =
                 connection.and_then(|connection| self.probe_primitive(connection, node, probing))
             {

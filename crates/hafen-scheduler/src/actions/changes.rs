@@ -1,5 +1,5 @@
-//! What history shows of a configuration that has changed since: other parameters, other agents, operations and resources
-//! that are no longer configured.
+//! Compares the operation history with the configuration, and schedules what follows from changed parameters, changed agents, and
+//! removed operations and resources.
 
 use std::collections::BTreeMap;
 
@@ -11,12 +11,15 @@ use crate::input::record::{self, Record};
 use crate::model::{Cluster, NodeIndex, ResourceId, Task, Variant};
 use crate::order::{End, relation};
 
-/// Why a resource restarts when what it ran with has changed.
+/// Reason reported for a restart or reload after a configuration change.
 const CHANGED: &str = "resource definition change";
 
 impl<'a> Cluster<'a> {
-    /// Compares every node's history with the configuration. Where a node can do nothing, only maintenance has its effect.
-    /// A connection whose address is its container's host can be compared only once all is `assigned`.
+    /// Compares every node's history with the configuration. On a node that cannot run operations, only maintenance mode has an
+    /// effect.
+    ///
+    /// The scheduler calls this before the assignment and again after it, with `assigned` set. The second pass checks only
+    /// connections whose address is their container's host, which is unknown earlier.
     pub(crate) fn check_history(&mut self, assigned: bool) {
         if assigned && !self.decides_remote {
             return;
@@ -29,7 +32,7 @@ impl<'a> Cluster<'a> {
             .collect();
         states.sort_by_key(|(node, _)| *node);
         let names = self.history_names();
-        // Most nodes know the same resources in the same order.
+        // Cache the lookups by position: most nodes list the same resources in the same order.
         let mut guesses: Vec<Option<(&String, &Vec<ResourceId>)>> = Vec::new();
         for (node, state) in states {
             let histories = state.child("lrm").and_then(|lrm| lrm.child("lrm_resources"));
@@ -53,13 +56,13 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Whether a node can do what follows from its history.
+    /// Whether a node's history may cause actions: the node is available or in maintenance.
     fn can_act(&self, node: NodeIndex) -> bool {
         self.node(node).available() || self.node(node).maintenance
     }
 
-    /// Forgets the failures of a connection that was made to another address, unless they have expired. That holds on every node
-    /// whose history counts.
+    /// Clears the fail count of a connection that failed with another address, unless the failures have expired. This applies to
+    /// every node whose history counts.
     fn forget_failures_at_old_address(
         &mut self,
         resource: ResourceId,
@@ -79,7 +82,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// What is found stale only after the assignment is started afresh even if its resource stops or is blocked.
+    /// Requires the resource's stale recurring operations on the node. An operation found stale only after the assignment is
+    /// restarted even if its resource stops or is blocked.
     fn require_stale_recurring(&mut self, resource: ResourceId, node: NodeIndex) {
         let stale =
             self.catalogue.stale_recurring.iter().filter(|known| (known.0, known.1) == (resource, node));
@@ -88,7 +92,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Primitives by the names that they may have in history.
+    /// Indexes the primitives by the names that they may have in the history.
     fn history_names(&self) -> BTreeMap<String, Vec<ResourceId>> {
         let mut names: BTreeMap<String, Vec<ResourceId>> = BTreeMap::new();
         for id in self.resource_ids() {
@@ -107,7 +111,7 @@ impl<'a> Cluster<'a> {
     fn check_resource_history(&mut self, resource: ResourceId, node: NodeIndex, history: Element<'a>) {
         let known = self.rsc(resource);
         if known.orphan {
-            // An instance of an anonymous clone that is too many shares its history with those that stay.
+            // A surplus instance of an anonymous clone shares its history with the instances that remain.
             let shared = self.clone_of(resource).is_some_and(|clone| !self.rsc(clone).unique);
             if !shared {
                 self.forget_history(resource, node, "orphan");
@@ -124,7 +128,7 @@ impl<'a> Cluster<'a> {
         if self.agent_changed(resource, history) {
             self.unfence_for(resource, Some(node), "Device definition changed");
             if active {
-                // It stops by the agent that started it.
+                // The resource is stopped with the old agent, which started it.
                 self.resource_action(resource, Task::Stop, Some(node), false);
                 self.expect_start(resource);
             }
@@ -141,7 +145,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// A guest that was looked for with other parameters, such as a mistyped file, may run there after all. It is probed again.
+    /// Probes an inactive VM again if its last operation ran with other parameters, such as a mistyped file name. The VM may be
+    /// running on the node after all.
     fn doubt_absence(&mut self, resource: ResourceId, node: NodeIndex, history: Element<'a>) {
         let known = self.rsc(resource);
         if known.provider.as_deref() == Some("hafen")
@@ -154,7 +159,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Whether history knows a resource as one of another agent.
+    /// Whether the history records another agent for the resource than the configured one.
     fn agent_changed(&self, resource: ResourceId, history: Element<'a>) -> bool {
         let known = self.rsc(resource);
         let given = |name: &str| history.attribute(name).filter(|value| !value.is_empty());
@@ -163,7 +168,7 @@ impl<'a> Cluster<'a> {
             || given("class").unwrap_or("") != known.class
     }
 
-    /// Has a node forget a resource, once it has stopped there, and before it starts again.
+    /// Schedules deleting a resource's history on a node, after its stop and before its next start.
     fn forget_history(&mut self, resource: ResourceId, node: NodeIndex, why: &str) {
         if self.rsc(resource).failed || self.node(node).unclean || !self.node(node).online {
             return;
@@ -174,7 +179,7 @@ impl<'a> Cluster<'a> {
         self.order_tasks((resource, Task::Delete), (resource, Task::Start), relation::ORDERED);
     }
 
-    /// Checks the operations since the resource was started.
+    /// Checks the operations recorded since the resource's last start for configuration changes.
     fn check_operations(&mut self, resource: ResourceId, node: NodeIndex, history: Element<'a>) {
         let operations = record::sorted(history);
         let (start, stop) = record::active_range(&operations);
@@ -195,7 +200,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Cancels a recurring operation that history shows, after what it watches has stopped.
+    /// Cancels a recurring operation from the history. The cancellation is ordered after the resource's stop.
     fn cancel_recorded(&mut self, resource: ResourceId, node: NodeIndex, operation: &Record<'a>, why: &str) {
         let task = self.task(operation.task);
         let cancel = self.cancel(resource, node, task, operation.interval_ms, why);
@@ -205,7 +210,7 @@ impl<'a> Cluster<'a> {
         self.order(End::Task(resource, Task::Stop), End::Action(cancel), relation::ORDERED);
     }
 
-    /// Whether an operation is configured in another way now; schedules what follows from that.
+    /// Returns whether an operation's configuration has changed, and schedules the resulting actions.
     fn check_operation(&mut self, resource: ResourceId, node: NodeIndex, operation: &Record<'a>) -> bool {
         if operation.interval_ms > 0
             && self.configured_operation(resource, operation.task, operation.interval_ms).is_none()
@@ -218,7 +223,7 @@ impl<'a> Cluster<'a> {
         match self.compare_digests(resource, node, operation) {
             Verdict::Same => {
                 if self.unfencing && operation.interval_ms > 0 {
-                    // A device whose monitor is started afresh counts as changed.
+                    // A fence device whose monitor is restarted counts as changed.
                     let task = self.task(operation.task);
                     if self.catalogue.stale_recurring.contains(&(resource, node, task, operation.interval_ms))
                     {
@@ -244,8 +249,8 @@ impl<'a> Cluster<'a> {
         true
     }
 
-    /// Requires a recurring operation again, wherever the resource will be; for any other, a start, and with it the stop
-    /// before it.
+    /// Requires a recurring operation again, on whichever node the resource is assigned to. For any other operation, requires a
+    /// start, which implies the stop before it.
     fn force_restart(&mut self, resource: ResourceId, node: NodeIndex, operation: &Record<'a>) {
         let task = if operation.interval_ms > 0 { self.task(operation.task) } else { Task::Start };
         let required =
@@ -260,7 +265,7 @@ impl<'a> Cluster<'a> {
             return;
         }
         if known.start_pending {
-            // It is being started with the old parameters: only a restart is sure to bring in the new ones.
+            // The pending start uses the old parameters. Only a restart is certain to apply the new ones.
             let stop = self.resource_action(resource, Task::Stop, Some(node), false);
             self.give_reason(stop, CHANGED, true);
             return;
@@ -268,7 +273,7 @@ impl<'a> Cluster<'a> {
         self.resources[resource.0 as usize].reload.0 = true;
         let reload = self.resource_action(resource, Task::ReloadAgent, Some(node), false);
         self.give_reason(reload, CHANGED, false);
-        // A restart, or a demotion, takes the new parameters anyway.
+        // A restart or demotion applies the new parameters anyway, so it cancels the reload.
         let relation = relation::ORDERED | relation::THEN_CANCELS_FIRST;
         self.order(End::Action(reload), End::Task(resource, Task::Stop), relation);
         self.order(End::Action(reload), End::Task(resource, Task::Demote), relation);

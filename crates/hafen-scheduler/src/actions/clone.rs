@@ -1,4 +1,4 @@
-//! A clone's own pseudo-actions, and how its instances hang between them.
+//! The pseudo-actions of a clone, and the ordering of its instances between them.
 
 use crate::model::{ActionId, Cluster, ResourceId, Task};
 use crate::order::relation::{
@@ -6,14 +6,14 @@ use crate::order::relation::{
 };
 use crate::score::INFINITY;
 
-/// What some instance of a clone will do.
+/// Summary of a clone's instances. Each flag is set if it holds for at least one instance.
 #[derive(Clone, Copy, Debug, Default)]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct Doing {
     active: bool,
     starting: bool,
     stopping: bool,
-    /// One that stops also starts.
+    /// The same instance both stops and starts.
     restarting: bool,
     promoting: bool,
     demoting: bool,
@@ -46,7 +46,7 @@ impl<'a> Cluster<'a> {
         doing
     }
 
-    /// The start and the stop of a clone or bundle, each with its beginning and its end.
+    /// Creates the start and stop pseudo-actions of a clone or bundle. Returns each task with its begin and end action.
     pub(super) fn create_start_and_stop(
         &mut self,
         whole: ResourceId,
@@ -67,7 +67,7 @@ impl<'a> Cluster<'a> {
         self.pseudo_action(clone, task, optional, true)
     }
 
-    /// What ends a change of a clone is not put off.
+    /// Creates the pseudo-action that ends a change of a clone. It gets the highest priority, so that it is not delayed.
     pub(super) fn last_pseudo_action(&mut self, clone: ResourceId, task: Task, optional: bool) -> ActionId {
         let action = self.clone_pseudo_action(clone, task, optional);
         self.act_mut(action).priority = INFINITY;
@@ -84,7 +84,7 @@ impl<'a> Cluster<'a> {
             }
             match action.task {
                 Task::Start => starting |= action.runnable,
-                // What fencing implies happens too.
+                // A stop implied by fencing counts too.
                 Task::Stop => stopping |= action.runnable || action.pseudo,
                 Task::Promote => doing.promoting = true,
                 Task::Demote => doing.demoting = true,
@@ -120,7 +120,7 @@ impl<'a> Cluster<'a> {
             self.order_tasks((clone, Task::Stop), (instance, Task::Stop), THEN_IMPLIES_FIRST_GRAPHED);
             self.order_tasks((instance, Task::Stop), (clone, Task::Stopped), FIRST_IMPLIES_THEN_GRAPHED);
             if options.ordered {
-                // With each of them: those in between may have nothing to do.
+                // Order against every later instance, because those in between may have no actions.
                 for &later in &instances[at + 1..] {
                     self.order_tasks((instance, Task::Start), (later, Task::Start), ORDERED);
                     self.order_tasks((later, Task::Stop), (instance, Task::Stop), ORDERED);
@@ -132,7 +132,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// What goes down comes before what goes up.
+    /// Orders demotions and stops before starts and promotions.
     pub(super) fn order_role_changes(&mut self, clone: ResourceId) {
         for (first, then) in [
             (Task::Stopped, Task::Start),

@@ -1,4 +1,4 @@
-//! Digests of parameters: what changed since an operation ran.
+//! Parameter digests, which show whether the configuration has changed since an operation ran.
 
 use hafen_cib::hexadecimal;
 use hafen_cib::secrets::MASK;
@@ -9,8 +9,8 @@ use crate::input::nvpairs::Values;
 use crate::input::record::Record;
 use crate::model::{Cluster, NodeIndex, ResourceId};
 
-/// The digest of a set of parameters, as Pacemaker records it in histories: MD5 over an element with the parameters as
-/// attributes in the order of their names, with a blank before it and a line end after it.
+/// Returns the digest of a set of parameters, as Pacemaker records it in the history. It is the MD5 of an XML element with the
+/// parameters as attributes, sorted by name, with a leading space and a trailing newline.
 #[must_use]
 pub fn parameters_digest(parameters: &Values) -> String {
     let mut text = String::from(" <parameters");
@@ -36,19 +36,19 @@ pub fn parameters_digest(parameters: &Values) -> String {
     hexadecimal(Md5::digest(text.as_bytes()).into())
 }
 
-/// What the comparison of an operation's digests with the configuration says.
+/// Result of comparing an operation's digests with the configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Same,
-    /// Something has changed that only a restart takes in.
+    /// A parameter has changed that only a restart can apply.
     Restart,
     Changed,
-    /// History does not say with which parameters the operation ran.
+    /// The history has no digest for the operation.
     Unknown,
 }
 
 impl<'a> Cluster<'a> {
-    /// Whether a failed operation ran with other parameters than are configured now.
+    /// Whether a recorded operation ran with other parameters than the configured ones.
     pub(crate) fn ran_with_other_parameters(
         &self,
         resource: ResourceId,
@@ -58,7 +58,7 @@ impl<'a> Cluster<'a> {
         matches!(self.compare_digests(resource, node, record), Verdict::Restart | Verdict::Changed)
     }
 
-    /// Compares what an operation ran with to what is configured.
+    /// Compares the digests of a recorded operation with the configured parameters.
     pub(crate) fn compare_digests(
         &self,
         resource: ResourceId,
@@ -68,7 +68,7 @@ impl<'a> Cluster<'a> {
         let mut parameters = self.parameters(resource, Some(node));
         parameters.retain(|name, _| !name.starts_with("CRM_meta_") && name != "crm_feature_set");
         let own = self.operation_parameters(resource, record.task, record.interval_ms, Some(node));
-        // Another operation's parameters do not come in by a reload.
+        // A reload cannot apply the parameters of another operation, such as those of the start.
         let never_reloads = record.interval_ms == 0 && !own.is_empty();
         parameters.extend(own);
         let verdict = self.compare_parameters(resource, &mut parameters, record, never_reloads);
@@ -86,7 +86,7 @@ impl<'a> Cluster<'a> {
         never_reloads: bool,
     ) -> Verdict {
         if let Some(restart) = record.element.attribute("op-restart-digest") {
-            // Without a list every parameter needs a restart.
+            // Without the list, a change of any parameter needs a restart.
             let list = record.element.attribute("op-force-restart");
             let names: Option<Vec<&str>> = list.map(|list| list.split_whitespace().collect());
             let kept: Values = parameters
@@ -103,7 +103,7 @@ impl<'a> Cluster<'a> {
             let timeout_ms = self.operation_timeout_ms(resource, record.task, record.interval_ms);
             parameters.insert("CRM_meta_timeout".into(), timeout_ms.to_string());
         }
-        // A reader who may not see the secrets gets no digest, and cannot change these parameters.
+        // The digest is masked for a user who may not read secrets. That user cannot change these parameters either.
         let same = known == MASK || parameters_digest(parameters) == known;
         parameters.remove("CRM_meta_timeout");
         match (same, never_reloads) {
@@ -113,14 +113,15 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// In CIBs that are passed around, secrets are blotted out; that is no change.
+    /// Whether the parameters match `op-secure-digest`, which excludes secrets. A sanitized CIB has its secrets masked, which is
+    /// not a change.
     fn only_secrets_differ(&self, resource: ResourceId, mut parameters: Values, record: &Record<'a>) -> bool {
         let attribute = |name: &str| record.element.attribute(name);
         let Some(digest) = attribute("op-secure-digest") else { return false };
         let names: Vec<&str> = attribute("op-secure-params").unwrap_or("").split_whitespace().collect();
         let fewer = hashed_fewer(record.element);
         let stonith = self.rsc(resource).class == "stonith";
-        // Timeouts do not belong to it.
+        // The timeout is not part of this digest.
         parameters.retain(|name, _| {
             !(names.contains(&name.as_str()) || fewer && stonith && name.starts_with("pcmk_"))
         });
@@ -128,8 +129,8 @@ impl<'a> Cluster<'a> {
     }
 }
 
-/// Whether who recorded something (`crm_feature_set` before 3.16) left out of its digest without secrets what the cluster
-/// itself reads of a fence device's parameters.
+/// Whether the element's `crm_feature_set` is older than 3.16. Those versions omit a fence device's `pcmk_*` parameters from the
+/// secure digest.
 pub fn hashed_fewer(element: Element<'_>) -> bool {
     let version = element.attribute("crm_feature_set").unwrap_or("");
     let mut parts = version.split('.').map(|part| part.parse::<u32>().unwrap_or(0));
@@ -141,7 +142,7 @@ pub fn hashed_fewer(element: Element<'_>) -> bool {
 mod tests {
     use super::*;
 
-    /// What Debian 13's `crm_resource --digests` prints for a parameter `p` of each value.
+    /// The expected digests are the output of Debian 13's `crm_resource --digests` for a parameter `p` with each value.
     #[test]
     fn digests_are_those_that_pacemaker_records() {
         for (value, digest) in [

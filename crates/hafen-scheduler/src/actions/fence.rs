@@ -1,26 +1,31 @@
-//! Fencing, and what waits for it.
+//! Schedules fencing, and orders other actions around it.
+//!
+//! An unclean node may still run resources, and cannot be asked to stop them. The fencing therefore replaces its stops and
+//! demotions, and starts and promotions that require fencing wait for it. Without that order, a resource could run on two nodes
+//! at once.
 
 use std::collections::BTreeMap;
 
 use crate::model::{ActionId, Cluster, NoQuorumPolicy, NodeIndex, Requires, ResourceId, Task, Variant};
 use crate::order::relation::{INTERNAL, ORDERED, UNRUNNABLE_FIRST_BLOCKS};
 
-/// Why a node is fenced that left: only then may both sides of a split shoot at each other, and a delay decide.
+/// Fencing reason for a node that has left the membership. Only then can both sides of a split fence each other, so only then
+/// does `priority-fencing-delay` apply.
 const GONE: &str = "peer is no longer part of the cluster";
 
-/// What waits for fencings, or is implied by them, of all managed primitives.
+/// The actions of all managed primitives that wait for a fencing or are implied by one.
 #[derive(Default)]
 struct Fenceable {
-    /// What requires fencing, or quorum, before it may happen.
+    /// Actions that require quorum, fencing or unfencing.
     waiting: Vec<ActionId>,
     stops: BTreeMap<NodeIndex, Vec<ActionId>>,
     demotes: BTreeMap<NodeIndex, Vec<ActionId>>,
 }
 
 impl<'a> Cluster<'a> {
-    /// Nodes that have to be fenced, and those that ask to leave.
+    /// Creates the fencing of unclean nodes, and the shutdown of nodes that requested it.
     pub(crate) fn create_fencing_and_shutdowns(&mut self) {
-        // Where nothing is managed nothing would be recovered by fencing.
+        // If no resource is managed, fencing would recover nothing.
         let managed = self.resources.iter().any(|resource| resource.managed);
         let fenceable = self.fenceable();
         let all_stops = self.stops_by_node();
@@ -63,13 +68,13 @@ impl<'a> Cluster<'a> {
             }
         }
         let Some(of_dc) = of_dc else { return };
-        // The coordinator leaves last, so that not every step elects another. Its fencing need not wait for shutdowns.
+        // The coordinator goes last, to avoid an election after every step. Its fencing need not wait for shutdowns.
         if self.act(of_dc).task == Task::Shutdown {
             for shutdown in shutdowns {
                 self.order_actions(shutdown, of_dc, ORDERED);
             }
         }
-        // Fencings one by one are ordered among themselves: the last of them is enough.
+        // Serial fencings are already ordered among themselves, so waiting for the last one is enough.
         let from = if self.properties.concurrent_fencing { 0 } else { fencings.len().saturating_sub(1) };
         for fencing in &fencings[from..] {
             self.order_actions(*fencing, of_dc, ORDERED);
@@ -118,7 +123,7 @@ impl<'a> Cluster<'a> {
         stops
     }
 
-    /// A partition that lost its quorum and must not live on fences itself.
+    /// Marks all online nodes as unclean if the partition has lost quorum and `no-quorum-policy` demands that it fence itself.
     pub(crate) fn fence_without_quorum(&mut self) {
         if self.properties.have_quorum || self.properties.no_quorum != NoQuorumPolicy::Suicide {
             return;
@@ -135,8 +140,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Whether a node could be fenced: by a quorate partition, or as one that is part of this partition.
-    /// A guest is fenced by stopping its machine, wherever that runs.
+    /// Whether a node can be fenced. That needs quorum, unless quorum is ignored or the node is in this partition. A guest node
+    /// is fenced by stopping its VM or container, so each host of that must be online or fenceable.
     pub(crate) fn can_fence(&self, node: NodeIndex) -> bool {
         if let Some(machine) = self.machine_of(node) {
             let mut hosts = self.rsc(machine).running_on.iter();
@@ -153,7 +158,7 @@ impl<'a> Cluster<'a> {
                 || self.node(node).online)
     }
 
-    /// The fencing of a node, whether it will be required or not.
+    /// Returns the fencing action of a node, and creates it as optional if it does not exist.
     pub(crate) fn possible_fencing(&mut self, node: NodeIndex) -> ActionId {
         let kind = self.properties.stonith_action.clone();
         self.fence_action(node, &kind)
@@ -171,7 +176,7 @@ impl<'a> Cluster<'a> {
         fencing
     }
 
-    /// The fencing of that kind (`reboot`, `off`, or `on` to unfence) of a node; not required when it is new.
+    /// Returns the node's fencing action of the given kind: `reboot`, `off`, or `on` to unfence. A new action is optional.
     pub(super) fn fence_action(&mut self, node: NodeIndex, kind: &str) -> ActionId {
         let found = self.catalogue.free_actions.iter().copied().find(|action| {
             let action = self.act(*action);
@@ -189,8 +194,8 @@ impl<'a> Cluster<'a> {
         fencing
     }
 
-    /// How long a lost node is spared because what it runs is worth more than what others run (`priority-fencing-delay`):
-    /// not where this part of the cluster has more than half of the nodes, nor where all nodes are worth the same.
+    /// Returns the `priority-fencing-delay` if the target is a lost cluster node with the highest priority, otherwise 0. There is
+    /// no delay if this partition has more than half of the nodes, or if all nodes have the same priority.
     fn priority_delay_seconds(&self, target: NodeIndex) -> i64 {
         if self.node(target).online || self.node(target).remote {
             return 0;
@@ -213,7 +218,7 @@ impl<'a> Cluster<'a> {
                 // Waiting for a fencing that cannot run would stop a healthy connection or device.
                 Requires::Quorum if self.is_unrelated_to_remote(resource, target) => {}
                 Requires::Quorum => {
-                    // It may be active on a node of which nothing is known.
+                    // The resource may be active on the target if its state there is unknown.
                     if known.task == Task::Start
                         && self.rsc(resource).placing.allowed[target.at()].present
                         && !self.is_state_known(resource, target)
@@ -237,10 +242,10 @@ impl<'a> Cluster<'a> {
         link.is_managed && self.needs_member(resource) && link.connection != Some(resource)
     }
 
-    /// Whether a resource's state on a node is known; any instance of an anonymous clone will do.
+    /// Whether a resource's state on a node is known. For an anonymous clone, any instance counts.
     fn is_state_known(&self, resource: ResourceId, node: NodeIndex) -> bool {
         let known = self.rsc(resource);
-        // Not of a member of a cloned group: which of its members are known there is not.
+        // This excludes members of a cloned group: the clone does not record which members are known on the node.
         known.known_on.contains(&node)
             || known.parent.is_some_and(|parent| {
                 let parent = self.rsc(parent);
@@ -253,14 +258,14 @@ impl<'a> Cluster<'a> {
             || self.act(fencing).node.is_some_and(|node| self.node(node).guest)
     }
 
-    /// A stop on a fenced node is done by the fencing. Where the resource requires fencing, it counts as stopped after it,
-    /// and so does what contains it.
+    /// Turns a stop on the fenced node into a pseudo-action. If the resource requires fencing, it and its top-level parent count
+    /// as stopped only after the fencing.
     fn imply_stop(&mut self, fencing: ActionId, stop: ActionId) {
         let Some(resource) = self.act(stop).resource else { return };
         self.make_pseudo(stop);
         self.set_runnable(stop, true);
         if self.waits_for_fencing(resource, fencing) {
-            // Within a bundle that could close a circle.
+            // Inside a bundle, this ordering could create a cycle.
             if self.bundle_of(resource).is_none() {
                 self.order_actions(fencing, stop, ORDERED | INTERNAL);
             }

@@ -1,4 +1,4 @@
-//! A group's own pseudo-actions, and the order of its members.
+//! The pseudo-actions of a group, and the ordering of its members.
 
 use crate::model::{Cluster, ResourceId, Task};
 use crate::order::relation::{
@@ -6,7 +6,7 @@ use crate::order::relation::{
     THEN_IMPLIES_FIRST_GRAPHED, UNRUNNABLE_FIRST_BLOCKS,
 };
 
-/// A member of a group, and those before it.
+/// A member's position in its group.
 #[derive(Clone, Copy)]
 struct Place {
     group: ResourceId,
@@ -49,7 +49,7 @@ impl<'a> Cluster<'a> {
             self.order_member_in_group(place);
             self.order_after_previous(place);
             if !self.rsc(member).running_on.is_empty() {
-                // A group that is active in parts still stops one after the other.
+                // A partially active group still stops its members in reverse order.
                 if ordered
                     && previous.is_some_and(|previous| self.rsc(previous).running_on.is_empty())
                     && let Some(last) = last_active
@@ -62,10 +62,10 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// The group's pseudo-actions around a member's actions.
+    /// Orders a member's actions between the group's pseudo-actions.
     fn order_member_in_group(&mut self, place: Place) {
         let Place { group, member, .. } = place;
-        // The first member's stop ends the group's.
+        // The first member stops last, which completes the group's stop.
         let last_to_stop = place.ordered && place.previous.is_none();
         let down =
             if last_to_stop { THEN_IMPLIES_FIRST_GRAPHED | ORDERED } else { THEN_IMPLIES_FIRST_GRAPHED };
@@ -88,7 +88,7 @@ impl<'a> Cluster<'a> {
         self.order_tasks((member, Task::Start), (group, Task::Running), after_up);
     }
 
-    /// A member after the one before it.
+    /// Orders a member relative to its predecessor, if the group is ordered.
     fn order_after_previous(&mut self, place: Place) {
         let (true, Some(previous)) = (place.ordered, place.previous) else { return };
         let member = place.member;
@@ -96,7 +96,8 @@ impl<'a> Cluster<'a> {
         self.order_tasks((previous, Task::Start), (member, Task::Start), needs);
         self.order_tasks((member, Task::Stop), (previous, Task::Stop), ORDERED | INTERMEDIATE_STOP);
         if !self.rsc(member).running_on.is_empty() && self.rsc(previous).running_on.is_empty() {
-            // A member that runs before its predecessor does must stop first: no restart would order them.
+            // An active member must stop before its inactive predecessor starts. The predecessor has no restart that would imply
+            // this.
             self.order_tasks(
                 (member, Task::Stop),
                 (previous, Task::Start),

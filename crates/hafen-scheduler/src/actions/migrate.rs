@@ -1,13 +1,13 @@
-//! Live migration in place of a stop and a start.
+//! Live migration instead of a stop and a start.
 
 use crate::model::{Cluster, NodeIndex, ResourceId, Task};
 use crate::order::relation::{FIRST_ELSE_THEN, ORDERED, UNMIGRATABLE_THEN_BLOCKS};
 
 impl<'a> Cluster<'a> {
-    /// Whether a move may be a migration.
+    /// Whether the resource can move to its assigned node by live migration.
     pub(crate) fn may_migrate(&self, resource: ResourceId, current: Option<NodeIndex>) -> bool {
         let known = self.rsc(resource);
-        // Only hosts can settle a migration that breaks.
+        // Only cluster hosts can recover from a failed migration, so managed remote nodes are excluded.
         let clean = |node: Option<NodeIndex>| {
             node.is_some_and(|node| !self.node(node).unclean && !self.node(node).link.is_managed)
         };
@@ -23,8 +23,8 @@ impl<'a> Cluster<'a> {
                 .is_some_and(|target| self.is_obstructed(&self.migration_obstacles(resource), target))
     }
 
-    /// The steps of a migration. They are required when the stop and the start behind them are, and impossible when those
-    /// cannot be part of one.
+    /// Creates the actions of a migration. They become required if the underlying stop and start are, and unrunnable if those are
+    /// not migratable.
     pub(super) fn create_migration(&mut self, resource: ResourceId, current: Option<NodeIndex>) {
         let (Some(source), Some(target)) = (current, self.rsc(resource).placing.assigned_to) else { return };
         let start = self.resource_action(resource, Task::Start, Some(target), true);
@@ -40,7 +40,7 @@ impl<'a> Cluster<'a> {
             let leave = self.act_mut(leave);
             leave.requires = requires;
             leave.meta.extend(names.clone());
-            // Should the source be lost meanwhile, the target must not be forgotten.
+            // Record the pending operation, so that the target is still known if the source is lost meanwhile.
             if !is_connection {
                 leave.meta.insert("record_pending".into(), "true".into());
             }

@@ -1,4 +1,5 @@
-//! Actions: what may have to be done, before it is decided what has to be.
+//! The `actions` phase creates every action that may be needed. The `order` phase then decides which of the optional ones are
+//! required.
 
 mod attributes;
 mod bundle;
@@ -29,7 +30,7 @@ use std::rc::Rc;
 use crate::input::nvpairs::Values;
 use crate::model::{ActionId, Cluster, NoQuorumPolicy, NodeIndex, Requires, ResourceId, Role, Variant};
 
-/// What the making of actions has found. Anything may read it, and only this module can write it.
+/// A result of the `actions` phase. Any module can read it, but only this one can write it.
 #[derive(Clone, Debug, Default)]
 pub struct Sealed<T>(T);
 
@@ -42,39 +43,40 @@ impl<T> Deref for Sealed<T> {
     }
 }
 
-/// What actions are made from and found by. Only this module can write it.
+/// Indexes and caches for creating and finding actions. Only this module can write them.
 #[derive(Debug, Default)]
 pub(crate) struct Catalogue {
     /// Actions that belong to no resource.
     free_actions: Vec<ActionId>,
-    /// The resources that are to be looked for on managed remote nodes, even if this plan cannot do it.
+    /// The resources that still need a probe on a managed remote node, even if this plan cannot run it.
     unprobed: Vec<(NodeIndex, ResourceId)>,
-    /// The names of tasks that only agents know.
+    /// The names of agent-specific tasks, indexed by `Task::Other`.
     task_names: Vec<String>,
     /// The configured settings of each resource's operations, by task and interval in milliseconds.
     settings: Vec<BTreeMap<(Task, u64), Rc<Settings>>>,
-    /// Recurring operations that have to be started anew although history shows them as running.
+    /// Recurring operations that must be restarted although the history shows them as running: resource, node, task, interval in
+    /// milliseconds.
     stale_recurring: BTreeSet<(ResourceId, NodeIndex, Task, u64)>,
 }
 
-/// A step that may become part of the plan. It reads as its outlook, too.
+/// A step that may become part of the plan. Dereferences to its `Outlook`.
 #[derive(Clone, Debug)]
 pub struct Action {
     pub(crate) key: Key,
     pub task: Task,
-    /// What a cancellation cancels.
+    /// The task that a cancellation cancels. Equals `task` for other actions.
     pub(crate) cancels: Task,
     pub node: Option<NodeIndex>,
     pub resource: Option<ResourceId>,
     pub(crate) interval_ms: u64,
     pub(crate) requires: Requires,
     pub(crate) priority: i32,
-    /// Further values for the graph's `CRM_meta_*`.
+    /// Additional `CRM_meta_*` values for the graph.
     pub meta: Values,
     pub(crate) settings: Rc<Settings>,
-    /// The result that counts as success, where that is not 0.
+    /// The expected exit code, if it is not 0.
     pub(crate) target_rc: Option<u8>,
-    /// What a clone's instances are told about it, by the name after `CRM_meta_notify_`.
+    /// The notification variables for clone instances, named without the prefix `CRM_meta_notify_`.
     pub(crate) notify: Option<Rc<Values>>,
     outlook: outlook::Sealed,
 }
@@ -89,14 +91,14 @@ impl Deref for Action {
 }
 
 impl Action {
-    /// Whether the graph names its node. Of pseudo-actions only the fencing of a guest has one.
+    /// Whether the graph names the action's node. The only pseudo-action with a node is the fencing of a guest node.
     pub(crate) fn is_on_node(&self) -> bool {
         !self.pseudo || self.task == Task::Fence
     }
 }
 
 impl<'a> Cluster<'a> {
-    /// The action of that index.
+    /// Returns the action with the given ID.
     #[must_use]
     pub fn act(&self, action: ActionId) -> &Action {
         &self.actions[action.0 as usize]
@@ -106,12 +108,12 @@ impl<'a> Cluster<'a> {
         &mut self.actions.0[action.0 as usize]
     }
 
-    /// The actions that belong to no resource, the oldest first.
+    /// Returns the actions that belong to no resource, in creation order.
     pub(crate) fn free_actions(&self) -> &[ActionId] {
         &self.catalogue.free_actions
     }
 
-    /// The oldest action of that key on that node, or without a node.
+    /// Returns the oldest matching action. `None` as the node, in the argument or in the action, matches any node.
     fn find_action(
         &self,
         resource: Option<ResourceId>,
@@ -133,8 +135,8 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    /// The action of that key on that node (without a node: wherever it is); made when there is none. An existing one
-    /// becomes required when asked so, and gets its node when it has none.
+    /// Returns the matching action, and creates it if there is none. With `node` as `None`, an action on any node matches. An
+    /// existing action becomes required unless `optional` is set, and gets `node` if it has none.
     fn action_for(
         &mut self,
         resource: Option<ResourceId>,
@@ -156,7 +158,7 @@ impl<'a> Cluster<'a> {
         action
     }
 
-    /// What would change an unmanaged resource never has to happen.
+    /// Requires the action unless `optional` is set. An action that would change an unmanaged resource is always made optional.
     fn settle_optional(&mut self, action: ActionId, optional: bool) {
         let known = self.act(action);
         let unmanaged = known.resource.is_some_and(|resource| !self.rsc(resource).managed);
@@ -167,12 +169,12 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// An action that belongs to no resource.
+    /// Finds or creates an action that belongs to no resource.
     fn free_action(&mut self, task: Task, name: &str, node: Option<NodeIndex>, optional: bool) -> ActionId {
         self.action_for(None, task, 0, Key::Named(name.into()), node, optional)
     }
 
-    /// A pseudo-action in the order that belongs to a resource.
+    /// Finds or creates a pseudo-action of a resource.
     fn pseudo_action(
         &mut self,
         resource: ResourceId,
@@ -236,7 +238,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Whether an action could be carried out where it is meant to.
+    /// Sets whether an action is runnable on its node. A managed resource's stop on an offline node marks that node as unclean.
     fn judge_runnable(&mut self, action: ActionId) {
         let known = self.act(action);
         let Some(resource) = known.resource else { return };
@@ -250,7 +252,7 @@ impl<'a> Cluster<'a> {
         };
         let place = self.node(node);
         let done_there = task != Task::LrmDelete;
-        // A guest that is off comes up with its machine.
+        // An offline guest node comes up when its VM or container starts.
         let (online, unclean) = (place.online || place.guest && !place.link.needs_reset, place.unclean);
         if done_there && !online {
             self.set_runnable(action, false);
@@ -269,15 +271,15 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Whether a task stands for a role that a resource keeps on a host whose daemon is away. If that task counted as impossible,
-    /// everything that is ordered after the resource would be stopped.
+    /// Whether the task is the start or promotion for a role that the resource already has on a host whose daemon is down. If
+    /// that task were unrunnable, everything ordered after the resource would be stopped.
     fn is_kept_without_daemon(&self, resource: ResourceId, task: Task, node: NodeIndex) -> bool {
         let known = self.rsc(resource);
         let has_role = task == Task::Start || task == Task::Promote && known.role == Role::Promoted;
         has_role && known.running_on.contains(&node) && self.node(node).lacks_daemon()
     }
 
-    /// What has to wait for quorum, where there is none.
+    /// Applies `no-quorum-policy` to an action that requires quorum.
     fn judge_by_quorum(&mut self, action: ActionId, resource: ResourceId) {
         let mut policy = self.properties.no_quorum;
         if self.properties.have_quorum {
@@ -302,12 +304,12 @@ impl<'a> Cluster<'a> {
             self.set_runnable(action, false);
             self.give_reason(action, reason, true);
         } else if policy != NoQuorumPolicy::Freeze {
-            // While frozen, what has once been found impossible stays so.
+            // Under `freeze`, an action that was found unrunnable stays unrunnable.
             self.set_runnable(action, true);
         }
     }
 
-    /// Whether a resource runs on a node that is up, or is there still as far as anyone knows.
+    /// Whether a resource is active on a node that is online or unclean. For an unmanaged resource, any node counts.
     fn is_wholly_active(&self, resource: ResourceId) -> bool {
         let known = self.rsc(resource);
         known.running_on.iter().any(|node| {
@@ -316,7 +318,7 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    /// Makes all actions of all resources.
+    /// Creates the actions of all resources.
     pub(crate) fn create_actions(&mut self) {
         for resource in self.top.clone() {
             self.create_resource_actions(resource);

@@ -1,4 +1,4 @@
-//! Notifications: clones with `notify=true` tell their instances before and after each change.
+//! Notifications: the instances of a clone with `notify=true` are notified before and after each change.
 
 use std::rc::Rc;
 
@@ -8,10 +8,11 @@ use crate::model::{ActionId, Cluster, NodeIndex, ResourceId, Role, Task, Variant
 use crate::order::relation::{FIRST_IMPLIES_THEN, ORDERED};
 use crate::score::INFINITY;
 
-/// The changes that are told, in the order in which their notifications are made.
+/// The tasks that cause notifications, in the order in which those are created.
 const CHANGES: [Task; 4] = [Task::Start, Task::Stop, Task::Promote, Task::Demote];
 
-/// An announcement, and the pseudo-action at which everyone has heard it.
+/// The pseudo-actions of one pre- or post-notification: `told` comes before the instances are notified, and `heard` after all of
+/// them are.
 #[derive(Clone, Copy)]
 struct Announcement {
     phase: &'static str,
@@ -20,7 +21,7 @@ struct Announcement {
     heard: ActionId,
 }
 
-/// What all instances of a clone do and are, as its notifications tell it: resources with the node.
+/// The planned changes and current roles of a clone's instances, each with its node, as notifications report them.
 #[derive(Default)]
 struct Census {
     start: Vec<(ResourceId, NodeIndex)>,
@@ -46,7 +47,7 @@ impl Census {
 }
 
 impl<'a> Cluster<'a> {
-    /// The pseudo-actions around each of a clone's changes, given with their beginning and end.
+    /// Creates the notification pseudo-actions around a clone's changes. Each change is a task with its begin and end action.
     pub(super) fn create_notification_pseudo_actions<const N: usize>(
         &mut self,
         clone: ResourceId,
@@ -64,7 +65,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// What is told after a change, and is told whenever the change is over.
+    /// Creates the post-notification pseudo-actions of a change. They are required whenever `end` is.
     fn announce_after(&mut self, resource: ResourceId, change: Task, end: ActionId) -> Announcement {
         let post = self.announce(resource, "post", change, end);
         let runnable = self.act(end).runnable;
@@ -105,7 +106,7 @@ impl<'a> Cluster<'a> {
         Announcement { phase, change, told, heard }
     }
 
-    /// An announcement of a clone that exists already.
+    /// Finds the existing notification pseudo-actions of a clone for a phase and a change.
     fn announcement(&self, clone: ResourceId, phase: &'static str, change: Task) -> Option<Announcement> {
         let about = if phase == "pre" { change } else { change.end() };
         let confirmed = if phase == "pre" { "confirmed-pre" } else { "confirmed-post" };
@@ -120,7 +121,7 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    /// Everyone has heard of one change before the next is announced.
+    /// Orders the post-notification of one change before the pre-notification of the next.
     pub(super) fn order_notification_pseudo_actions(&mut self, clone: ResourceId) {
         if !self.rsc(clone).notify {
             return;
@@ -141,8 +142,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// An instance that stops by fencing cannot tell the others: they are told of it after the fencing. The usual
-    /// notification waits for all stops, some of which may wait for what waits for this one.
+    /// Notifies the other instances, right after the fencing, of an instance that the fencing stopped. The regular
+    /// post-notification waits for all stops, and some of those may indirectly wait for this notification.
     pub(super) fn notify_after_fencing(&mut self, stop: ActionId, fencing: ActionId) {
         let (Some(resource), Some(node)) = (self.act(stop).resource, self.act(stop).node) else { return };
         let post = self.announce_after(resource, Task::Stop, fencing);
@@ -162,7 +163,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Tells the instances about the changes that the plan holds.
+    /// Creates the notify actions for the changes in the plan.
     pub(crate) fn create_notifications(&mut self) {
         self.count_turns();
         for (turn, top) in self.top.clone().into_iter().enumerate() {
@@ -171,7 +172,8 @@ impl<'a> Cluster<'a> {
                 continue;
             }
             let states = self.states_in(clone);
-            // Its pseudo-actions learn from their parts once more: the walk may have ended before they did.
+            // Update the clone's pseudo-actions from its instances again: the ordering pass may have ended before they were
+            // updated.
             self.learn_from_parts(clone);
             if self.rsc(clone).notify {
                 self.notify_clone(clone);
@@ -213,7 +215,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// What all instances do and are.
+    /// Collects the current roles and planned changes of the instances.
     fn census(&self, members: &[ResourceId]) -> Census {
         let mut census = Census::default();
         for &member in members {
@@ -248,7 +250,7 @@ impl<'a> Cluster<'a> {
         census
     }
 
-    /// The census in words.
+    /// Formats the census as notification variables.
     fn environment(&self, clone: ResourceId, census: &Census) -> Values {
         let mut environment = Values::new();
         for (names, list) in [
@@ -293,7 +295,7 @@ impl<'a> Cluster<'a> {
         environment
     }
 
-    /// Starts, stops, promotions and demotions know what the notifications tell.
+    /// Attaches the notification variables to the instance's required starts, stops, promotions and demotions.
     fn inform_changes(&mut self, member: ResourceId, environment: &Rc<Values>) {
         for at in 0..self.rsc(member).actions.len() {
             let action = self.rsc(member).actions[at];
@@ -304,7 +306,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Tells one instance about a change: before it what runs, after it what will run.
+    /// Creates one instance's notify actions for a change. Pre-notifications go to instances that run before the change,
+    /// post-notifications to those that run after it.
     fn notify_member(
         &mut self,
         member: ResourceId,
@@ -378,7 +381,7 @@ impl<'a> Cluster<'a> {
         Some(told)
     }
 
-    /// Monitors go on when everyone has heard of the change.
+    /// Creates an instance's post-notification, and makes its recurring operations wait until all instances are notified.
     fn tell_after(
         &mut self,
         member: ResourceId,

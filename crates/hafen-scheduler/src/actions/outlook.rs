@@ -1,27 +1,27 @@
-//! Whether an action has to happen, whether it can, and why: the part of it that the order changes, too. The methods here are the
-//! only way to write it, in `actions` as well.
+//! The flags of an action that the `order` phase also changes: whether it is required, whether it is runnable, and why. The
+//! methods here are the only way to write them, even within `actions`.
 
 use std::ops::Deref;
 
 use super::{Flag, Reason};
 use crate::model::{ActionId, Cluster};
 
-/// What is to become of an action.
+/// The flags that decide whether and how an action is executed.
 #[derive(Clone, Debug)]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts of an action")]
 pub struct Outlook {
-    /// Nobody carries it out: others only wait for it.
+    /// Whether this is a pseudo-action, which executes nothing and only serves ordering.
     pub pseudo: bool,
     pub(crate) runnable: bool,
-    /// Nothing requires it.
+    /// Whether nothing requires the action.
     pub optional: bool,
-    /// Part of the plan although nothing requires it.
+    /// Whether the action is in the plan even if it is optional.
     pub(crate) shown: bool,
     pub(crate) migratable: bool,
     pub(crate) reason: Option<Reason>,
 }
 
-/// An outlook that only this file can write.
+/// An `Outlook` that only this file can write.
 #[derive(Clone, Debug)]
 pub(super) struct Sealed(Outlook);
 
@@ -34,7 +34,7 @@ impl Deref for Sealed {
     }
 }
 
-/// The outlook of a new action: nothing speaks against it yet.
+/// Returns the flags of a new action, which is runnable.
 pub(super) fn begin(optional: bool) -> Sealed {
     Sealed(Outlook { pseudo: false, runnable: true, optional, shown: false, migratable: false, reason: None })
 }
@@ -45,12 +45,12 @@ impl Cluster<'_> {
         &mut self.act_mut(action).outlook.0
     }
 
-    /// An action has to happen.
+    /// Marks an action as required.
     pub(crate) fn require(&mut self, action: ActionId) {
         self.outlook_mut(action).optional = false;
     }
 
-    /// An action need not happen, whatever has required it so far.
+    /// Marks an action as optional, even if something required it earlier.
     pub(crate) fn waive(&mut self, action: ActionId) {
         self.outlook_mut(action).optional = true;
     }
@@ -59,17 +59,17 @@ impl Cluster<'_> {
         self.outlook_mut(action).runnable = runnable;
     }
 
-    /// An action is part of the plan even if nothing requires it.
+    /// Includes an action in the plan even if it is optional.
     pub(crate) fn show(&mut self, action: ActionId) {
         self.outlook_mut(action).shown = true;
     }
 
-    /// A pseudo-action is carried out after all: the start of what cannot migrate.
+    /// Turns a pseudo-action into a real one. Used for the start of a resource that cannot migrate after all.
     pub(crate) fn make_real(&mut self, action: ActionId) {
         self.outlook_mut(action).pseudo = false;
     }
 
-    /// Takes something from an action because of another one, which is then the reason. Within a resource that goes without saying.
+    /// Clears a flag of `action`, and records `other` as the reason unless both belong to the same resource.
     pub(crate) fn clear_flag(&mut self, action: ActionId, flag: Flag, other: ActionId) {
         let outlook = self.outlook_mut(action);
         let is_set = match flag {
@@ -82,7 +82,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// Notes why an action has to happen, or cannot; the first reason stays unless another is more to the point.
+    /// Records why an action is required or unrunnable. An earlier reason is kept unless `overwrite` is set.
     pub(crate) fn give_reason(&mut self, action: ActionId, reason: impl Into<Reason>, overwrite: bool) {
         let outlook = self.outlook_mut(action);
         if overwrite || outlook.reason.is_none() {
@@ -98,7 +98,7 @@ impl Cluster<'_> {
         self.outlook_mut(action).pseudo = true;
     }
 
-    /// An action may be part of a migration.
+    /// Allows an action to be part of a migration.
     pub(super) fn make_migratable(&mut self, action: ActionId) {
         self.outlook_mut(action).migratable = true;
     }

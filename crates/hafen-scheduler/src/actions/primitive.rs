@@ -1,34 +1,34 @@
-//! What a primitive may have to do to get from the role that it has to the role that it should have.
+//! The actions that take a primitive from its current role to its next role, and their ordering.
 
 use super::Action;
 use crate::model::{ActionId, Cluster, NodeIndex, Placement, Recovery, Requires, ResourceId, Role, Task};
 use crate::order::{End, relation};
 
-/// How many steps a walk between roles can have.
+/// Limit of steps from one role to another.
 const STEP_LIMIT: usize = 8;
 
-/// Where a resource is active.
+/// Summary of the nodes on which a resource is active.
 #[derive(Clone, Copy, Debug, Default)]
 struct Activity {
-    /// The place that counts.
+    /// The node that counts as the resource's current node.
     current: Option<NodeIndex>,
     all: usize,
-    /// On nodes that are up and need no fencing.
+    /// Number of those nodes that are online and need no fencing.
     clean: usize,
 }
 
-/// The walk down to a stop and up again, for a resource that may have to restart.
+/// Options for the steps of a possible restart: down to a stop, and back to the current role.
 #[derive(Clone, Copy, Debug, Default)]
 struct Restart {
     need_stop: bool,
     need_promote: bool,
-    /// It is active in several places, and only the unexpected ones stop.
+    /// Whether the resource is active on several nodes and stops only on the unexpected ones.
     stop_unexpected: bool,
-    /// Whether the steps belong to the restart, not to a change of roles.
+    /// Whether the steps being created belong to the restart rather than to a role change.
     restarting: bool,
 }
 
-/// The next role on the way from one to another.
+/// Returns the next role on the way from `from` to `to`.
 fn step(from: Role, to: Role) -> Role {
     match (from, to) {
         (Role::Unknown, Role::Unknown) => Role::Unknown,
@@ -83,8 +83,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Where a resource is active. A migration's source counts most; else, unless the resource waits for fencing, a clean
-    /// node; else the first one.
+    /// Counts the nodes on which a resource is active, and picks the current one. That is the source of a migration; otherwise a
+    /// clean node, unless the resource requires fencing; otherwise the first node.
     fn activity(&self, resource: ResourceId) -> Activity {
         let known = self.rsc(resource);
         let fenced = matches!(known.requires, Requires::Fencing | Requires::Unfencing);
@@ -105,12 +105,12 @@ impl<'a> Cluster<'a> {
         found
     }
 
-    /// The node where a resource is active, as far as that is one.
+    /// Returns the resource's current node, as chosen by `activity`, or `None` if it is inactive.
     pub(crate) fn current_node(&self, resource: ResourceId) -> Option<NodeIndex> {
         self.activity(resource).current
     }
 
-    /// Decides whether a half-finished migration goes on, and what to do where a resource is active in too many places.
+    /// Decides whether a partial migration continues, and how to recover a resource that is active on several nodes.
     fn settle_multiple_activity(
         &mut self,
         resource: ResourceId,
@@ -135,7 +135,7 @@ impl<'a> Cluster<'a> {
                 false
             }
             _ if matches!(known.requires, Requires::Fencing | Requires::Unfencing) => activity.all > 1,
-            // What does not wait for fencing may start elsewhere before the fencing.
+            // A resource that does not require fencing may start elsewhere before the fencing, so only clean nodes count.
             _ => activity.clean > 1,
         };
         if several {
@@ -150,7 +150,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// What a resource that stays where it is has to do about a failure.
+    /// Decides whether a resource that does not move needs a restart or another promotion, for example after a failure.
     fn settle_recovery(&mut self, resource: ResourceId, activity: Activity, restart: &mut Restart) {
         let known = self.rsc(resource);
         if known.failed {
@@ -170,7 +170,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// The steps down to a stop and back to the same role: required, or there for others to require.
+    /// Creates the steps down to a stop and back to the current role. If no restart is needed, they are optional, and an ordering
+    /// may require them later.
     fn plan_restart(&mut self, resource: ResourceId, restart: Restart) {
         let known = self.rsc(resource);
         let (was, next, blocked, chosen) =
@@ -199,7 +200,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// The steps from the role that the resource has to the one that it should have.
+    /// Creates the steps from the resource's current role to its next role.
     fn plan_role_change(&mut self, resource: ResourceId, restart: Restart) {
         let mut role = self.rsc(resource).role;
         for _ in 0..STEP_LIMIT {
@@ -216,7 +217,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Makes the actions of one step; returns whether there is such a step.
+    /// Creates the actions for one step between roles. Returns `false` if no such step exists.
     fn take_step(
         &mut self,
         resource: ResourceId,
@@ -246,7 +247,8 @@ impl<'a> Cluster<'a> {
         true
     }
 
-    /// Whether a multiply active resource is where it should be, and so is left alone there.
+    /// Whether `node` is the assigned node of a multiply active resource that stops only on unexpected nodes. The resource is not
+    /// restarted there.
     fn is_expected(&self, resource: ResourceId, node: NodeIndex, restart: Restart) -> bool {
         let known = self.rsc(resource);
         restart.restarting
@@ -286,7 +288,7 @@ impl<'a> Cluster<'a> {
     }
 
     fn start(&mut self, resource: ResourceId, node: Option<NodeIndex>, optional: bool, restart: Restart) {
-        // A start that is not possible is not asked for either, unless something else requires it.
+        // Create the start as optional: an unrunnable start stays optional unless something else requires it.
         let start = self.resource_action(resource, Task::Start, node, true);
         if let Some(node) = node {
             self.order_after_unfencing(resource, node, start, relation::FIRST_IMPLIES_THEN);
@@ -299,7 +301,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// A promotion is possible only where every start is.
+    /// Creates the promotion, provided that every start on the node is runnable.
     fn promote(&mut self, resource: ResourceId, node: Option<NodeIndex>, optional: bool, restart: Restart) {
         let Some(node) = node else { return };
         let here = |action: &Action| action.node == Some(node);
@@ -324,7 +326,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// The order that holds between a primitive's own actions.
+    /// Orders a primitive's own actions.
     pub(super) fn create_primitive_orders(&mut self, resource: ResourceId) {
         if !self.rsc(resource).managed {
             return;
@@ -346,7 +348,7 @@ impl<'a> Cluster<'a> {
                 relation::UNRUNNABLE_FIRST_BLOCKS,
             );
         }
-        // History is not forgotten where it is about to be asked for.
+        // A probe on the same node cancels the deletion of the resource's history.
         self.order_tasks(
             (resource, Task::LrmDelete),
             (resource, Task::Monitor),
@@ -358,7 +360,7 @@ impl<'a> Cluster<'a> {
             && self.node_inside_container(resource).is_none()
         {
             if self.rsc(resource).is_connection() {
-                // A probe that finds the machine running spares the connection its recovery.
+                // If the probe finds the VM or container running, the connection needs no recovery.
                 self.order_tasks((container, Task::Monitor), (resource, Task::Stop), relation::ORDERED);
             }
             self.order_tasks(
@@ -370,7 +372,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Where capacity counts, what leaves a node leaves before anything arrives.
+    /// With a placement strategy, orders the stops on a node before the starts and migrations to it, so that its capacity is
+    /// free.
     fn order_load(&mut self, resource: ResourceId) {
         if self.properties.placement == Placement::Default || self.rsc(resource).utilization.is_empty() {
             return;

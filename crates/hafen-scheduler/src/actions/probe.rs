@@ -1,25 +1,25 @@
-//! Probes: finding out what runs where nothing is known.
+//! Schedules probes on the nodes where a resource's state is unknown.
 
 use std::collections::BTreeMap;
 
 use crate::model::{ActionId, Cluster, Discovery, NodeIndex, ResourceId, Role, Task, Variant};
 use crate::order::{End, relation};
 
-/// What holds for the probes of all nodes.
+/// Data shared by the probes of all nodes.
 pub(super) struct Probing {
-    /// By resource: some location constraint confines its discovery, maybe to no node at all.
+    /// For each resource, whether a location constraint makes its discovery exclusive, possibly to no node at all.
     exclusive: Vec<bool>,
 }
 
 impl<'a> Cluster<'a> {
     pub(crate) fn create_probes(&mut self) {
-        // Each new connection to a node that the cluster manages begins with probes.
+        // Every new connection to a managed remote node begins with probes, even if probes are disabled.
         if !self.properties.probe && !self.nodes.iter().any(|node| node.link.is_managed) {
             return;
         }
         let mut exclusive = vec![false; self.resources.len()];
         for location in &self.locations {
-            // A bundle's constraint reaches its parts only through the nodes that it names.
+            // A bundle's constraint affects its parts only if it names at least one node.
             let counts = !location.nodes.is_empty() || self.rsc(location.resource).variant != Variant::Bundle;
             exclusive[location.resource.0 as usize] |= location.discovery == Discovery::Exclusive && counts;
         }
@@ -65,11 +65,11 @@ impl<'a> Cluster<'a> {
         if probing.exclusive[clone.0 as usize]
             && known.placing.allowed[node.at()].discovery != Discovery::Exclusive
         {
-            // Its instances never run there, and need not be told of that node.
+            // The clone's instances never run on this node, so notifications need not list it.
             self.drop_node(clone, node);
             return;
         }
-        // From here on instances are gone through by number, however their assignment sorted them.
+        // From here on, instances are visited by number, regardless of how the assignment sorted them.
         let mut children = known.children.clone();
         children.sort_by_key(|child| self.rsc(*child).instance);
         self.reorder_instances(clone, children);
@@ -80,7 +80,8 @@ impl<'a> Cluster<'a> {
             }
             return;
         }
-        // One instance is as good as another, but the one that is known there is the best, then the one that will run there.
+        // One probe covers all anonymous instances. Prefer the instance whose state is known on the node, then the one assigned
+        // to it.
         let instances = || known.children.iter().copied();
         let here = instances()
             .find(|instance| self.is_known_anywhere_in(*instance, node))
@@ -103,7 +104,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// The value of `Plan::unprobed`.
+    /// Returns the value for `Plan::unprobed`.
     pub(crate) fn unprobed_by_node(&self) -> BTreeMap<String, Vec<String>> {
         let mut by_node: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for &(node, resource) in &self.catalogue.unprobed {
@@ -117,7 +118,7 @@ impl<'a> Cluster<'a> {
         self.rsc(resource).stonith_device || self.rsc(resource).is_connection()
     }
 
-    /// Whether a resource is to be looked for on a node.
+    /// Whether a resource needs a probe on a node.
     fn is_looked_for(&self, resource: ResourceId, node: NodeIndex, probing: &Probing) -> bool {
         let (known, place) = (self.rsc(resource), self.node(node));
         if known.orphan
@@ -139,7 +140,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Nothing is looked for in a guest that is off or about to be. What starts waits until that is so.
+    /// Returns whether the node is a guest node that is stopped or about to stop, and therefore is not probed. Orders the
+    /// resource's start after the probe or stop of the guest's VM or container.
     fn waits_for_guest(&mut self, resource: ResourceId, node: NodeIndex) -> bool {
         let Some(machine) = self.machine_of(node) else { return false };
         let (known, start) = (self.rsc(machine), (self.top_of(resource), Task::Start));
@@ -149,7 +151,7 @@ impl<'a> Cluster<'a> {
             }
             return true;
         }
-        // A live migration leaves it running.
+        // A live migration keeps the guest node running.
         let stays_up = self.node(node).link.is_managed && known.allow_migrate;
         let moves =
             !stays_up && known.placing.assigned_to.is_some_and(|host| !known.running_on.contains(&host));
@@ -192,11 +194,11 @@ impl<'a> Cluster<'a> {
         action.target_rc = target_rc;
         let runnable = action.runnable;
         self.order_after_unfencing(resource, node, probe, relation::ORDERED);
-        // Instances start together.
+        // For a clone, the start of the whole clone waits for the probe.
         let top = if self.rsc(top).variant == Variant::Clone { top } else { resource };
         let mut flags = relation::ORDERED;
         if !runnable {
-            // What cannot be probed does not start, but does not have to stop either.
+            // An unrunnable probe blocks a start, but does not force an active resource to stop.
             if self.rsc(top).running_on.is_empty() {
                 flags |= relation::UNRUNNABLE_FIRST_BLOCKS;
             }

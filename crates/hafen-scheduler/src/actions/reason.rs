@@ -1,25 +1,25 @@
-//! Why an action has to happen, or cannot.
+//! The reasons why an action is required or unrunnable.
 
 use super::Task;
 use crate::model::{ActionId, Cluster, ResourceId};
 
-/// What can be taken from an action because of another one.
+/// A flag of an action that another action can cause to be cleared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Flag {
-    /// It is required, because the other one is.
+    /// Cleared because the other action is required.
     Optional,
-    /// It cannot happen, because the other one cannot.
+    /// Cleared because the other action is unrunnable.
     Runnable,
-    /// It cannot be part of a migration, because the other one is not.
+    /// Cleared because the other action is not part of a migration.
     Migratable,
 }
 
-/// Why an action has to happen, or cannot. Worded only when somebody asks: most reasons are never read.
+/// The reason why an action is required or unrunnable. It is formatted only on demand, because most reasons are never read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Reason {
     Text(Box<str>),
     Because(Flag, ActionId),
-    /// It would have to be with something that cannot be there.
+    /// The resource is colocated with this one, which cannot run there.
     Colocation(ResourceId),
 }
 
@@ -30,7 +30,7 @@ impl From<&str> for Reason {
 }
 
 impl Cluster<'_> {
-    /// An action's reason in words.
+    /// Formats an action's reason.
     pub(crate) fn reason_text(&self, action: ActionId) -> Option<String> {
         Some(match self.act(action).reason.as_ref()? {
             Reason::Text(text) => text.to_string(),
@@ -52,7 +52,7 @@ impl Cluster<'_> {
         })
     }
 
-    /// The name of an action's task; of what has no other name, its key.
+    /// Returns the name of an action's task, or the action's key if the task alone does not identify it.
     fn told_task(&self, action: ActionId) -> String {
         match self.act(action).task {
             Task::LoadStopped | Task::OneOrMore => self.key_of(action),

@@ -1,4 +1,4 @@
-//! Recurring operations: which should be running, which are, which have to be cancelled.
+//! Schedules the recurring operations that should run, and cancels those that should not.
 
 use super::Key;
 use crate::model::{ActionId, Cluster, NodeIndex, ResourceId, Role, Task};
@@ -83,9 +83,9 @@ impl<'a> Cluster<'a> {
         let here = (resource, node, op.task, op.interval_ms);
         let running =
             self.active_recurring.contains(&here) && !self.catalogue.stale_recurring.contains(&here);
-        // One without a role watches all of them but the promoted.
+        // A monitor without a role applies to every role except promoted.
         if op.role.map_or(next == Role::Promoted, |role| role != next) {
-            // A restart that is certain by now ends it anyway.
+            // If a restart is already required, it ends the monitor anyway.
             if running && self.act(start).optional {
                 self.cancel_for_role(resource, op, node);
             }
@@ -117,7 +117,7 @@ impl<'a> Cluster<'a> {
         self.order(End::Task(resource, change), End::Action(monitor), ordered);
     }
 
-    /// A monitor of another role than the next ends before the change of roles.
+    /// Cancels a monitor that does not apply to the next role, before the role changes.
     fn cancel_for_role(&mut self, resource: ResourceId, op: Recurring, node: NodeIndex) {
         let cancel = self.cancel(resource, node, op.task, op.interval_ms, "changed role");
         let known = self.rsc(resource);
@@ -149,7 +149,7 @@ impl<'a> Cluster<'a> {
         if let Some(found) = found {
             return found;
         }
-        // The operation that history shows turns into its cancellation, so nothing can ask for it any more.
+        // Turn the action of the running operation into its cancellation, so that nothing can require it later.
         let running =
             self.actions_of(resource, task, interval_ms).find(|action| self.act(*action).node == Some(node));
         let id = running.unwrap_or_else(|| {
@@ -167,9 +167,9 @@ impl<'a> Cluster<'a> {
         id
     }
 
-    /// A monitor that watches that a resource does not run where it should not.
+    /// Schedules a monitor for the stopped role, which checks that the resource does not run on any node but the assigned one.
     fn create_inactive_monitor(&mut self, resource: ResourceId, op: Recurring, place: Option<NodeIndex>) {
-        // Instances of anonymous clones share their history: which of them does not run cannot be told.
+        // Instances of an anonymous clone share their history, so it cannot show which of them is stopped.
         if self.in_anonymous_clone(resource) {
             return;
         }
@@ -201,7 +201,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Where the resource will be active, nothing watches any more that it is not.
+    /// Cancels the monitor for the stopped role on the node where the resource will be active.
     fn cancel_where_active(&mut self, resource: ResourceId, op: Recurring, node: NodeIndex) {
         let cancel = self.cancel(resource, node, op.task, op.interval_ms, "resource is starting");
         if matches!(self.rsc(resource).placing.next_role, Role::Started | Role::Unpromoted) {
@@ -210,7 +210,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// A resource is watched for not running once it has stopped.
+    /// Orders the monitor for the stopped role after the resource's stops on the node.
     fn order_after_stops(&mut self, resource: ResourceId, node: NodeIndex, monitor: ActionId) {
         let managed = self.rsc(resource).managed;
         let stops: Vec<ActionId> = self
@@ -233,8 +233,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// What counts is what is said for the resource: a clone that is anonymous only because some part of it has to be leaves
-    /// the others as they are.
+    /// Whether the resource is in a clone and is itself not globally unique. A clone that is anonymous only because one of its
+    /// parts must be does not make the other parts anonymous.
     fn in_anonymous_clone(&self, resource: ResourceId) -> bool {
         self.clone_of(resource).is_some() && !self.rsc(resource).unique
     }

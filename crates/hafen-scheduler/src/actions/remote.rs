@@ -1,10 +1,11 @@
-//! Fencing nodes without a cluster stack, and telling them of maintenance. A guest is fenced by stopping its machine.
+//! Fencing of guest nodes, and maintenance updates for remote and guest nodes. A guest node is fenced by stopping its VM or
+//! container.
 
 use crate::model::{ActionId, Cluster, NodeIndex, Task};
 use crate::order::relation::{FIRST_IMPLIES_THEN, ORDERED, UNRUNNABLE_FIRST_BLOCKS};
 
 impl Cluster<'_> {
-    /// The pseudo-action at which a guest is known to be off.
+    /// Creates the pseudo-action after which a guest node is known to be off.
     pub(super) fn fencing_of_guest(&mut self, guest: NodeIndex) -> Option<ActionId> {
         let machine = self.machine_of(guest)?;
         let comes_back = self.first_action(machine, Task::Start, None).is_some();
@@ -14,7 +15,7 @@ impl Cluster<'_> {
         self.set_runnable(fencing, true);
         self.give_reason(fencing, "guest is unclean", false);
         let Some(stop) = self.first_action(machine, Task::Stop, None) else {
-            // The machine is known to be off already.
+            // The VM or container is already known to be stopped.
             let connection = self.node(guest).link.connection;
             if let Some(stop) =
                 connection.and_then(|connection| self.first_action(connection, Task::Stop, None))
@@ -31,7 +32,7 @@ impl Cluster<'_> {
         Some(fencing)
     }
 
-    /// The nodes without a cluster stack that have to be told that their maintenance begins or ends.
+    /// Returns the ID and the new state of each remote or guest node that must be notified that its maintenance begins or ends.
     pub(crate) fn maintenance_changes(&self) -> Vec<(String, bool)> {
         let changed = self.nodes.iter().filter(|node| {
             node.remote && !node.left_alone && node.maintenance != node.link.knows_maintenance

@@ -1,14 +1,14 @@
-//! What other phases ask of the actions. Which of two actions is the older decides the order of the graph, so an action is made
-//! when its cause is found. They can add actions, and none can take one away or change what it is.
+//! The methods through which other phases add actions. Creation order decides the order of the graph, so an action is created as
+//! soon as its cause is found. Other phases cannot remove an action or change what it does.
 //!
-//! Beside these the input asks for fencings (`possible_fencing`, `fence_without_quorum`) and for failures to be forgotten
-//! (`forget_failures`), and looks up tasks and their settings (`task`, `settings_for`), which are kept.
+//! The `input` phase also requests fencings (`possible_fencing`, `fence_without_quorum`) and the clearing of fail counts
+//! (`forget_failures`). It looks up tasks and their settings (`task`, `settings_for`), which are cached.
 
 use super::{Key, Task};
 use crate::model::{ActionId, Cluster, NodeIndex, ResourceId};
 
 impl Cluster<'_> {
-    /// An action of a resource with interval 0; made when there is none.
+    /// Finds or creates a resource's action with interval 0.
     pub(crate) fn resource_action(
         &mut self,
         resource: ResourceId,
@@ -19,7 +19,7 @@ impl Cluster<'_> {
         self.action_for(Some(resource), task, 0, Key::Operation, node, optional)
     }
 
-    /// History shows a recurring operation as running: it has an action that need not happen.
+    /// Creates an optional action for a recurring operation that the history shows as running.
     pub(crate) fn running_recurring(
         &mut self,
         resource: ResourceId,
@@ -30,7 +30,7 @@ impl Cluster<'_> {
         self.action_for(Some(resource), task, interval_ms, Key::Operation, Some(node), true);
     }
 
-    /// A recurring operation has to be started anew, even where history shows it as running.
+    /// Marks a recurring operation for restart, even if the history shows it as running.
     pub(crate) fn renew_recurring(
         &mut self,
         resource: ResourceId,
@@ -41,7 +41,7 @@ impl Cluster<'_> {
         self.catalogue.stale_recurring.insert((resource, node, task, interval_ms));
     }
 
-    /// The pseudo-action of that name, which stands for some of the actions before it.
+    /// Finds or creates the named pseudo-action that is runnable if enough of the actions before it are.
     pub(crate) fn one_or_more(&mut self, name: &str) -> ActionId {
         let action = self.free_action(Task::OneOrMore, name, None, true);
         self.make_pseudo(action);
@@ -49,14 +49,14 @@ impl Cluster<'_> {
         action
     }
 
-    /// Nothing that was planned for a resource so far has to happen.
+    /// Makes all existing actions of a resource optional.
     pub(crate) fn waive_actions_of(&mut self, resource: ResourceId) {
         for at in 0..self.rsc(resource).actions.len() {
             self.waive(self.rsc(resource).actions[at]);
         }
     }
 
-    /// Another action makes this one needless. If it is a reload, its resource does not count as reloading any more.
+    /// Makes an action optional because another one replaces it. For a reload, also clears the resource's `reload` flag.
     pub(crate) fn supersede(&mut self, action: ActionId) {
         self.waive(action);
         if self.act(action).task == Task::ReloadAgent

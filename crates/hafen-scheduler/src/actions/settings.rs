@@ -1,4 +1,4 @@
-//! What the configuration says about an operation: `op`, its meta attributes, and `op_defaults`.
+//! The configured settings of an operation, from `op`, its meta attributes and `op_defaults`.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -10,21 +10,21 @@ use crate::input::rules::{NextChange, RuleInput};
 use crate::model::{Cluster, ResourceId, Role, Variant};
 use crate::score;
 
-/// The timeout of operations that name none, in milliseconds.
+/// Default timeout of an operation.
 const DEFAULT_TIMEOUT_MS: u64 = 20_000;
 
-/// The settings of an operation, as its actions carry them; actions of one kind share them.
+/// The settings of an operation, shared by all actions with the same resource, task and interval.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Settings {
-    /// By the name that the graph gives them after `CRM_meta_`.
+    /// The values, named as in the graph but without the prefix `CRM_meta_`.
     pub(crate) values: Values,
     pub(crate) timeout_ms: u64,
-    /// The operation is configured with parameters of its own.
+    /// Whether the operation has instance attributes of its own.
     pub(crate) has_parameters: bool,
 }
 
 impl<'a> Cluster<'a> {
-    /// The settings of a resource's operation.
+    /// Returns the settings of a resource's operation, and caches them.
     pub(crate) fn settings_for(
         &mut self,
         resource: Option<ResourceId>,
@@ -81,7 +81,7 @@ impl<'a> Cluster<'a> {
         Settings { values, timeout_ms, has_parameters }
     }
 
-    /// How long a recurring operation may take, as its digest knows it.
+    /// Returns the timeout of a recurring operation, as it is used in the operation's digest.
     pub fn operation_timeout_ms(&self, resource: ResourceId, task: &str, interval_ms: u64) -> u64 {
         self.operation_settings(resource, task, interval_ms)
             .remove("timeout")
@@ -90,7 +90,7 @@ impl<'a> Cluster<'a> {
             .unwrap_or(DEFAULT_TIMEOUT_MS)
     }
 
-    /// A fence device is started and probed within `pcmk_monitor_timeout`, where it has one.
+    /// Uses a fence device's `pcmk_monitor_timeout`, if set, as the timeout of its start and probe.
     fn prefer_device_timeout(&self, resource: ResourceId, values: &mut Values) {
         if self.rsc(resource).stonith_device
             && let Some(timeout) = self.parameters(resource, None).remove("pcmk_monitor_timeout")
@@ -99,7 +99,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Drops an `on-fail` that the operation cannot have, and gives a demotion that of the promoted role's monitor.
+    /// Removes an `on-fail` that is invalid for the operation. A demotion without one inherits that of the promoted role's
+    /// monitor.
     fn settle_on_fail(
         &self,
         resource: ResourceId,
@@ -139,7 +140,8 @@ impl<'a> Cluster<'a> {
         .map(str::to_owned)
     }
 
-    /// A delay is in milliseconds; an origin makes a recurring operation wait for its next moment.
+    /// Converts `start-delay` to milliseconds. If it is not set, computes it from `interval-origin` as the time until the next
+    /// scheduled run.
     fn settle_start_delay(&self, interval_ms: u64, values: &mut Values) {
         if let Some(delay) = values.get_mut("start-delay") {
             *delay = score::parse_milliseconds(delay).unwrap_or(0).to_string();
@@ -157,7 +159,7 @@ impl<'a> Cluster<'a> {
         values.insert("start-delay".into(), wait.saturating_mul(1000).to_string());
     }
 
-    /// An operation's own parameters, where it is configured with any (rules may look at the node's attributes).
+    /// Returns the operation's own instance attributes. Their rules are evaluated with the attributes of `node`.
     pub fn operation_parameters(
         &self,
         resource: ResourceId,

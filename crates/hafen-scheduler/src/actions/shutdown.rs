@@ -1,4 +1,4 @@
-//! Nodes that ask to leave.
+//! The actions for nodes that have requested a shutdown.
 
 use std::collections::BTreeMap;
 
@@ -13,8 +13,8 @@ impl<'a> Cluster<'a> {
         shutdown
     }
 
-    /// Everything that stops on a leaving node stops before it leaves, except what is not the cluster's business. What
-    /// failed to stop holds the node up.
+    /// Requires the stops on a node and orders them before its shutdown, except for resources that are unmanaged or in
+    /// maintenance. A resource that is blocked after a failed stop blocks the shutdown.
     pub(super) fn order_stops_before_shutdown(
         &mut self,
         node: NodeIndex,

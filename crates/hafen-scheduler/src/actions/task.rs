@@ -1,12 +1,12 @@
-//! What actions do, and the keys by which history and the graph name them.
+//! The tasks of actions, and the keys that identify actions in the history and the graph.
 
 use crate::model::{ActionId, Cluster, NodeIndex, ResourceId};
 
-/// What an action does.
+/// The operation that an action performs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Task {
     Start,
-    /// A group's or clone's start is over.
+    /// Pseudo-action: a group or clone has finished starting.
     Running,
     Stop,
     Stopped,
@@ -27,17 +27,17 @@ pub enum Task {
     Fence,
     Shutdown,
     LrmDelete,
-    /// Everything that leaves a node to make room has left it.
+    /// Pseudo-action: the resources that free capacity on a node have stopped.
     LoadStopped,
-    /// Enough of several actions are possible.
+    /// Pseudo-action: enough of several actions are runnable.
     OneOrMore,
-    /// Nodes without a cluster stack are told that their maintenance begins or ends.
+    /// Pseudo-action: notifies remote and guest nodes that their maintenance begins or ends.
     MaintenanceNodes,
-    /// Another operation of an agent, by its place in `Cluster::task_names`.
+    /// An agent-specific operation, by its index in `Catalogue::task_names`.
     Other(u16),
 }
 
-/// Tasks with a name of their own.
+/// The names of the built-in tasks.
 const NAMES: [(Task, &str); 23] = [
     (Task::Start, "start"),
     (Task::Running, "running"),
@@ -65,12 +65,12 @@ const NAMES: [(Task, &str); 23] = [
 ];
 
 impl Task {
-    /// The task of that name, unless it is an agent's own.
+    /// Returns the built-in task with the given name, or `None` for an agent-specific one.
     pub(crate) fn known(name: &str) -> Option<Task> {
         NAMES.iter().find(|(_, known)| *known == name).map(|(task, _)| *task)
     }
 
-    /// The pseudo-action that ends this task for something made of parts.
+    /// Returns the pseudo-action that marks the end of this task for a group, clone or bundle.
     pub(crate) fn end(self) -> Task {
         match self {
             Task::Start => Task::Running,
@@ -81,7 +81,7 @@ impl Task {
         }
     }
 
-    /// The parts' task that a pseudo-action stands for.
+    /// Returns the members' task whose end this pseudo-action marks. The inverse of `end`.
     pub(crate) fn of_members(self) -> Task {
         match self {
             Task::Running => Task::Start,
@@ -93,20 +93,20 @@ impl Task {
     }
 }
 
-/// By what an action is found again.
+/// The form of the key that identifies an action.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Key {
     /// `RESOURCE_TASK_INTERVAL`.
     Operation,
     /// `RESOURCE_PHASE_notify_TASK_0`.
     Notify(&'static str, Task),
-    /// An action that belongs to no resource has a name of its own.
+    /// The name of an action that belongs to no resource.
     Named(Box<str>),
 }
 
-/// The name of an operation in history: `RESOURCE_TASK_MILLISECONDS`.
+/// Returns the key of an operation in the history: `RESOURCE_TASK_MILLISECONDS`.
 pub(crate) fn operation_key(resource: &str, task: &str, interval_ms: u64) -> String {
-    // Every action of a plan has one, and most are of operations that run once: those need no formatter.
+    // Every action of a plan needs a key, and most have interval 0. Build those without the cost of `format!`.
     if interval_ms > 0 {
         return format!("{resource}_{task}_{interval_ms}");
     }
@@ -119,7 +119,7 @@ pub(crate) fn operation_key(resource: &str, task: &str, interval_ms: u64) -> Str
 }
 
 impl Cluster<'_> {
-    /// The task of that name.
+    /// Returns the task with the given name, and registers the name if it is new.
     pub(crate) fn task(&mut self, name: &str) -> Task {
         if let Some(task) = self.find_task(name) {
             return task;
@@ -128,7 +128,7 @@ impl Cluster<'_> {
         Task::Other(u16::try_from(self.catalogue.task_names.len() - 1).unwrap_or(u16::MAX))
     }
 
-    /// The task of that name, if any action or operation has it.
+    /// Returns the task with the given name, if it is built in or registered.
     pub(crate) fn find_task(&self, name: &str) -> Option<Task> {
         Task::known(name).or_else(|| {
             let at = self.catalogue.task_names.iter().position(|known| known == name)?;
@@ -136,7 +136,6 @@ impl Cluster<'_> {
         })
     }
 
-    /// The name of a task.
     pub(crate) fn task_name(&self, task: Task) -> &str {
         match task {
             Task::Other(at) => self.catalogue.task_names.get(usize::from(at)).map_or("", String::as_str),
@@ -144,7 +143,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// An action's key, with the name by which the scheduler, or history, knows its resource.
+    /// Returns an action's key, with `resource` as the resource's name (its ID or its name in the history).
     pub(crate) fn key_with(&self, action: ActionId, resource: &str) -> String {
         let known = self.act(action);
         match &known.key {
@@ -157,7 +156,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// The key under which history would know an action, with the name by which it knows the resource.
+    /// Returns the key that the action would have in the history. `resource` is the resource's name there.
     pub(crate) fn history_key(&self, action: ActionId, resource: &str) -> String {
         let known = self.act(action);
         match (known.task, known.meta.get("notify_type"), known.meta.get("notify_operation")) {
@@ -167,13 +166,13 @@ impl Cluster<'_> {
         }
     }
 
-    /// An action's key.
+    /// Returns an action's key, with the ID of its resource.
     pub(crate) fn key_of(&self, action: ActionId) -> String {
         let resource = self.act(action).resource.map_or("", |resource| self.rsc(resource).id.as_str());
         self.key_with(action, resource)
     }
 
-    /// The actions of a resource with a task and interval.
+    /// Returns a resource's actions with the given task and interval, in creation order.
     pub(crate) fn actions_of(
         &self,
         resource: ResourceId,
@@ -187,7 +186,7 @@ impl Cluster<'_> {
         self.rsc(resource).actions.iter().copied().filter(matches)
     }
 
-    /// The action of a resource with a task, without an interval, on a node.
+    /// Returns a resource's non-recurring action with the given task on a node.
     pub(crate) fn action_on(&self, resource: ResourceId, task: Task, node: NodeIndex) -> Option<ActionId> {
         self.actions_of(resource, task, 0).find(|action| self.act(*action).node == Some(node))
     }

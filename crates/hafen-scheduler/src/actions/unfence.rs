@@ -1,15 +1,15 @@
-//! Unfencing: giving a node back its access before it may use what it shares.
+//! Unfencing: restores a node's access to shared devices before resources use them.
 
 use super::digests::{hashed_fewer, parameters_digest};
 use crate::input::nvpairs::Values;
 use crate::model::{ActionId, Cluster, NodeIndex, Requires, ResourceId, Task};
 use crate::order::{End, relation};
 
-/// Parameters whose change is nobody's business: a device with another password is the same device.
+/// Parameters excluded from the secure digest: a device with other credentials is still the same device.
 const SECRETS: [&str; 3] = ["passwd", "password", "user"];
 
 impl<'a> Cluster<'a> {
-    /// Whether a node has been unfenced since it came.
+    /// Whether a node has been unfenced since it joined.
     fn is_unfenced(&self, node: NodeIndex) -> bool {
         self.node(node).attributes.get("#node-unfenced").is_some_and(|value| value != "0")
     }
@@ -20,9 +20,9 @@ impl<'a> Cluster<'a> {
         known.stonith_device && self.unfencing || known.requires == Requires::Unfencing
     }
 
-    /// Unfencing comes before probes and starts of what requires it, and of fence devices: many of them cannot even be
-    /// asked for their state from a node that is cut off. It is only required where it has never been done: a new resource
-    /// is no reason to stop all others.
+    /// Orders a node's unfencing before a probe or start of a resource that requires it, or of a fence device. Many devices
+    /// cannot even be queried from a fenced node. The unfencing is required only if the node has not been unfenced yet, so that
+    /// adding a resource does not stop all others.
     pub(super) fn order_after_unfencing(
         &mut self,
         resource: ResourceId,
@@ -42,7 +42,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Where a node is unfenced again, what runs there stops before and starts after it.
+    /// Orders a resource that requires unfencing to stop before its node is unfenced again, and to start afterwards.
     pub(super) fn order_around_unfencing(&mut self, resource: ResourceId) {
         let known = self.rsc(resource);
         if !self.unfencing || known.stonith_device || known.requires != Requires::Unfencing {
@@ -66,7 +66,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// A fence device has changed: every node that it serves has to be unfenced with what it is now.
+    /// Requires unfencing after a fence device has changed: of `node` if it can be unfenced, otherwise of every node on which the
+    /// device is allowed.
     pub(super) fn unfence_for(&mut self, device: ResourceId, node: Option<NodeIndex>, reason: &str) {
         if !self.unfencing || !self.rsc(device).stonith_device {
             return;
@@ -104,14 +105,15 @@ impl<'a> Cluster<'a> {
         self.fence_action(node, "on")
     }
 
-    /// Tells with a fencing what the devices that unfence are like now, so that a later change is noticed.
+    /// Attaches the digests of the unfencing devices to a fencing action, so that a later change is detected. Requires the action
+    /// if the digests stored for the node differ.
     pub(super) fn add_device_digests(&mut self, fencing: ActionId, node: NodeIndex) {
         if !self.unfencing {
             return;
         }
         let fewer = hashed_fewer(self.document.root());
         let (mut all, mut secure) = (String::new(), String::new());
-        // The last one first, as Pacemaker prints them: nodes compare these texts with what they stored.
+        // Use reverse order, as Pacemaker prints them: nodes compare these strings with the stored ones.
         let devices: Vec<ResourceId> = self.resource_ids().collect();
         for device in devices.into_iter().rev() {
             if !self.rsc(device).stonith_device || !self.rsc(device).fence_device_unfences {

@@ -6,11 +6,11 @@ use crate::ledger::Cause;
 use crate::model::{Cluster, Discovery, NodeIndex, Replica, ResourceId, Role, Variant, Weight};
 use crate::score::{self, INFINITY};
 
-/// How much what runs inside prefers its own container's node, before it is bound to it.
+/// Score of a bundled instance for its own container's node, until the assignment binds it to that node.
 const OWN_NODE_SCORE: i32 = 500;
 
 impl Cluster<'_> {
-    /// The node inside of a container is for one instance alone.
+    /// Reserves a container's bundle node for the instance `inside`.
     pub(crate) fn reserve_node(&mut self, node: NodeIndex, bundle: ResourceId, inside: ResourceId) {
         self.set_score(bundle, node, 0, Cause::RemoteNode);
         self.placing_mut(bundle).allowed[node.at()].present = false;
@@ -29,7 +29,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// Keeps a resource from all nodes without a cluster stack.
+    /// Bans a resource from all remote and guest nodes.
     pub(crate) fn close_remote_nodes(&mut self, resource: ResourceId) {
         for node in self.node_indices() {
             if self.node(node).remote {
@@ -39,7 +39,7 @@ impl Cluster<'_> {
     }
 
     pub(crate) fn assign_bundle(&mut self, bundle: ResourceId, depth: usize) {
-        // Pacemaker shows the scores of a bundle again whenever it is asked for.
+        // Do not return early for an assigned bundle: Pacemaker prints its scores again on every call.
         if self.rsc(bundle).placing.assigning {
             return;
         }
@@ -73,7 +73,7 @@ impl Cluster<'_> {
         else {
             return;
         };
-        // A remote node takes one connection, so the member that has it connects to the containers there, too.
+        // A remote node accepts only one connection, so the host that holds it also connects to the containers on that node.
         let host = self.rsc(replica.container).placing.assigned_to;
         if let Some(outer) = host.and_then(|host| self.node(host).link.connection) {
             self.add_late_colocation("#replica-remote-with-host-remote", connection, outer);
@@ -92,7 +92,7 @@ impl Cluster<'_> {
         self.placing_mut(clone).assigning = false;
     }
 
-    /// What is colocated with a bundle goes with its containers.
+    /// Colocates a dependent with a bundle's containers. Returns the change of its promotion priority.
     pub(super) fn colocate_with_bundle(
         &mut self,
         dependent: ResourceId,

@@ -1,4 +1,4 @@
-//! Assigning a clone: instances stay where they run, the rest is spread.
+//! Assigning a clone: active instances stay on their nodes if possible, and the rest are spread.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -10,11 +10,11 @@ use crate::score::INFINITY;
 use super::lists::Side;
 use super::wishes::{Asking, Via, scaled};
 
-/// What is known while the instances of a clone are placed.
+/// State of the assignment of a clone's instances.
 struct Distribution {
     clone: ResourceId,
     node_max: i32,
-    /// How many instances each node has been given.
+    /// Number of instances assigned to each node so far.
     counts: Vec<i32>,
 }
 
@@ -77,7 +77,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Where an instance runs, if it may stay there.
+    /// Returns the instance's current node, if the instance may stay there.
     fn preferred_node(&self, spread: &Distribution, instance: ResourceId, optimal: i32) -> Option<NodeIndex> {
         let known = self.rsc(instance);
         if !known.placing.provisional || known.failed {
@@ -89,8 +89,8 @@ impl<'a> Cluster<'a> {
         (self.node(here).available() && !crowded).then_some(here)
     }
 
-    /// Tries to leave an instance where it runs. Where another node is better, an instance is set aside for that node and
-    /// the attempt is repeated, so that nodes get instances as they deserve, but few instances move.
+    /// Tries to keep an instance on its current node, and returns whether it stays. If another node is better, one instance is
+    /// reserved for that node and the attempt is repeated. The distribution thus follows the scores, while few instances move.
     fn assign_early(
         &mut self,
         spread: &mut Distribution,
@@ -120,7 +120,7 @@ impl<'a> Cluster<'a> {
                 self.assignment.0.journal.revert(mark, *member);
             }
             if chosen.is_none() {
-                // The members of a group have had their chance with that.
+                // Reset only the instance. If it is a group, its members are not tried again.
                 let known = self.placing_mut(instance);
                 known.provisional = true;
                 break;
@@ -152,7 +152,7 @@ impl<'a> Cluster<'a> {
         chosen
     }
 
-    /// Bans an instance from nodes that cannot have it.
+    /// Bans an instance from nodes that are unavailable, not allowed for the clone, or full.
     fn close_nodes(&mut self, spread: &Distribution, instance: ResourceId) {
         let members: Vec<ResourceId> =
             std::iter::once(instance).chain(self.rsc(instance).children.iter().copied()).collect();
@@ -181,7 +181,7 @@ impl<'a> Cluster<'a> {
         self.reorder_instances(clone, instances);
     }
 
-    /// Which instance is looked after first: those that run, where they may stay.
+    /// Compares instances for the order of assignment. Active instances that may stay on their node come first.
     pub(crate) fn compare_instances(
         &mut self,
         left: ResourceId,
@@ -220,13 +220,14 @@ impl<'a> Cluster<'a> {
         right_wish.cmp(&left_wish).then(self.rsc(left).instance.cmp(&self.rsc(right).instance))
     }
 
-    /// An instance's priority, or what has taken its place.
+    /// Returns an instance's priority, or its promotion priority if the clone is promotable.
     fn rank(&self, instance: ResourceId) -> i32 {
         let known = self.rsc(instance);
         if self.is_promotable_part(instance) { known.placing.promotion_priority } else { known.priority }
     }
 
-    /// What all that an instance is colocated with thinks of the node where it runs.
+    /// Returns the combined score that the resources colocated with an instance have for its current node. `known` caches the
+    /// results.
     fn wishes_for_instance(
         &mut self,
         instance: ResourceId,

@@ -1,21 +1,21 @@
-//! What an assigned resource means for those that are colocated with it.
+//! Applies colocations: how an assigned primary changes the scores of its dependents.
 
 use crate::ledger::{Cause, Change};
 use crate::model::{Cluster, Colocation, NodeFacts, NodeIndex, ResourceId, Role, Variant, Weight};
 use crate::score::{self, INFINITY};
 
-/// What a colocation decides about its dependent.
+/// The effect of a colocation on its dependent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Affects {
     Nothing,
-    /// Where it runs.
+    /// The colocation affects the dependent's node.
     Placement,
-    /// In which role: it is placed already.
+    /// The colocation affects the role of a dependent that is already assigned.
     Promotion,
 }
 
 impl<'a> Cluster<'a> {
-    /// Whether some usable node remains in a table.
+    /// Whether a score table has an available node with a non-negative score.
     pub(crate) fn any_available(&self, table: &[Weight]) -> bool {
         table
             .iter()
@@ -23,8 +23,8 @@ impl<'a> Cluster<'a> {
             .any(|(weight, node)| weight.present && weight.score >= 0 && node.available())
     }
 
-    /// The node whose attributes count in a colocation for a resource on `node`. What runs inside of a bundle is where its
-    /// container is.
+    /// Returns the node whose attributes a colocation uses for a resource on `node`. For a resource inside a bundle, that is the
+    /// container's host.
     pub(super) fn colocation_node(&self, node: NodeIndex, resource: ResourceId) -> Option<NodeIndex> {
         match **self.node(node) {
             NodeFacts { guest: false, .. } => Some(node),
@@ -37,7 +37,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Whether two resources, each on a node, are in one place as far as a colocation is concerned.
+    /// Whether two resources, each on the given node, count as colocated under the colocation's node attribute.
     pub(crate) fn same_place(
         &self,
         colocation: &Colocation,
@@ -58,17 +58,17 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Nodes whose state was not read lack the attribute with their name, and so are all alike.
+    /// Whether both nodes lack `#uname`. Nodes whose state was not read lack it, and therefore compare as equal.
     fn are_nameless(&self, nodes: [Option<NodeIndex>; 2]) -> bool {
         let lacks = |node: NodeIndex| !self.node(node).attributes.contains_key("#uname");
         nodes.into_iter().all(|node| node.is_some_and(lacks))
     }
 
-    /// Whether the dependent's wishes count for the primary.
+    /// Whether the dependent's location preferences count for the primary.
     pub(crate) fn has_influence(&self, at: usize) -> bool {
         let colocation = &self.colocations[at];
         let (dependent, primary) = (self.rsc(colocation.dependent), self.rsc(colocation.primary));
-        // A container that runs well does not move for the sake of its connection.
+        // A healthy container does not move for the sake of its connection.
         let stays = || {
             !primary.failed
                 && primary.running_on.len() == 1
@@ -98,7 +98,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Lets an assigned primary change a dependent's scores, or its promotion priority: by how much is returned.
+    /// Applies an assigned primary to a dependent's scores or promotion priority. Returns the change of the promotion priority.
     pub(crate) fn colocate(&mut self, dependent: ResourceId, primary: ResourceId, at: usize) -> i32 {
         let members = match self.rsc(dependent).variant {
             Variant::Primitive => return self.colocate_with(dependent, primary, at),
@@ -106,7 +106,7 @@ impl<'a> Cluster<'a> {
                 self.rsc(dependent).children.first().copied().into_iter().collect()
             }
             Variant::Group if self.colocations[at].score < INFINITY => self.rsc(dependent).children.clone(),
-            // The instances of a clone have its colocations.
+            // A clone's colocations are applied to each of its instances instead.
             Variant::Group | Variant::Clone | Variant::Bundle => Vec::new(),
         };
         let mut sum = 0;
@@ -121,7 +121,7 @@ impl<'a> Cluster<'a> {
         sum
     }
 
-    /// The same for a dependent that is a primitive.
+    /// Like `colocate`, for a dependent that is a primitive.
     fn colocate_with(&mut self, dependent: ResourceId, primary: ResourceId, at: usize) -> i32 {
         match self.rsc(primary).variant {
             Variant::Primitive => match self.affects(dependent, primary, at, false) {
@@ -153,7 +153,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// What a colocation decides about a dependent; `preview` asks before the two are assigned.
+    /// Returns the effect of a colocation on a dependent. With `preview`, the two resources need not be assigned yet.
     pub(crate) fn affects(
         &self,
         dependent: ResourceId,
@@ -200,7 +200,7 @@ impl<'a> Cluster<'a> {
                 .map(|place| self.same_place(&self.colocations[at], (dependent, node), (primary, place)));
             let change = match together {
                 None => -amount,
-                // What is a requirement is no preference: it only closes the other nodes.
+                // A mandatory colocation adds no score on the primary's node. It only bans the other nodes.
                 Some(true) if amount < INFINITY => amount,
                 Some(false) if amount >= INFINITY => -amount,
                 Some(_) => continue,
@@ -215,14 +215,14 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// An instance that is placed: whether it is promoted.
+    /// Applies a colocation to the promotion priority of an assigned instance, and returns the change.
     fn colocate_promotion(&mut self, dependent: ResourceId, primary: ResourceId, at: usize) -> i32 {
         let colocation = &self.colocations[at];
         let Some(here) = self.rsc(dependent).placing.assigned_to else { return 0 };
         let there = self.rsc(primary).placing.assigned_to;
         let together = match (there, &colocation.node_attribute) {
             (Some(there), _) => self.same_place(colocation, (dependent, here), (primary, there)),
-            // What runs nowhere has no value of the attribute, like a node without it.
+            // An unassigned primary has no value for the attribute, so it matches a node without the attribute.
             (None, Some(name)) => self
                 .colocation_node(here, dependent)
                 .is_some_and(|node| !self.node(node).attributes.contains_key(name)),
@@ -280,7 +280,7 @@ impl<'a> Cluster<'a> {
         0
     }
 
-    /// An instance goes with one instance of a clone or bundle.
+    /// Colocates an instance with one compatible instance of a clone or bundle.
     pub(super) fn colocate_with_neighbour(
         &mut self,
         dependent: ResourceId,
@@ -295,7 +295,7 @@ impl<'a> Cluster<'a> {
         0
     }
 
-    /// Whether each instance of the dependent's clone goes with one instance of the other clone.
+    /// Whether each instance of the dependent's clone is paired with one instance of the primary clone.
     fn is_interleaved(&self, dependent: ResourceId, primary: ResourceId) -> bool {
         let top = self.located_by(dependent);
         let own = self.rsc(top).clone.as_ref().filter(|own| own.interleave);
@@ -307,8 +307,8 @@ impl<'a> Cluster<'a> {
         self.family(resource).iter().any(|member| self.rsc(*member).blocked)
     }
 
-    /// Bans a resource from all nodes but those; perhaps those bring their own scores. The colocation's `node-attribute` does not
-    /// count here.
+    /// Bans a resource from all nodes except `nodes`, and adds their scores if `with_scores` is set. The colocation's
+    /// `node-attribute` is ignored here.
     pub(crate) fn keep_only(
         &mut self,
         resource: ResourceId,
@@ -330,7 +330,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// A dependent of one role of a clone follows the instances in that role.
+    /// Colocates a dependent with the instances of a clone that will have the colocation's primary role.
     fn colocate_with_role(&mut self, dependent: ResourceId, primary: ResourceId, at: usize) {
         let (score, role) = (self.colocations[at].score, self.colocations[at].primary_role);
         let places: Vec<(NodeIndex, i32)> = self
@@ -355,7 +355,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// An instance that is placed is promoted where an instance of the other clone has the wanted role.
+    /// Changes an assigned instance's promotion priority according to whether a compatible instance of the primary clone has the
+    /// required role. Returns the change.
     fn colocate_promotion_with_role(&mut self, dependent: ResourceId, primary: ResourceId, at: usize) -> i32 {
         let Some(here) = self.rsc(dependent).placing.assigned_to else { return 0 };
         let (score, role) = (self.colocations[at].score, self.colocations[at].primary_role);

@@ -1,16 +1,16 @@
-//! What a resource's scores start from: constraints, stickiness, health, failures.
+//! The initial scores of resources, from location constraints, stickiness, node health and failures.
 
 use crate::ledger::{Cause, Change};
 use crate::model::{Cluster, Discovery, Location, NodeIndex, ResourceId, Role, Task, Variant};
 use crate::score::{self, INFINITY};
 
-/// Outweighs ordinary preferences, and gives way to mandatory constraints.
+/// Score for hosts that a VM can reach without a restart. It outweighs ordinary preferences, but not mandatory constraints.
 const NO_RESTART_SCORE: i32 = INFINITY / 10;
 
 impl<'a> Cluster<'a> {
     pub(crate) fn apply_criteria(&mut self) {
         self.apply_shutdown_locks();
-        // The latest first, as Pacemaker has it; it shows where a sum comes near infinity.
+        // Apply the last constraint first, as Pacemaker does. The order matters when a sum approaches infinity.
         for at in (0..self.locations.len()).rev() {
             self.apply_location(at);
         }
@@ -36,14 +36,14 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Adds to a score of a resource. A node that was not in its table now is.
+    /// Adds to a resource's score on a node, and adds the node to its score table if it is missing.
     pub(crate) fn add_score(&mut self, resource: ResourceId, node: NodeIndex, amount: i32, cause: Cause) {
         let weight = &mut self.resources[resource.0 as usize].placing.0.allowed[node.at()];
         weight.present = true;
         self.assignment.0.journal.write(&mut weight.score, Some(resource), node, Change::Add(amount), cause);
     }
 
-    /// Replaces a score of a resource, if the node is in its table.
+    /// Sets a resource's score on a node, if the node is in its score table.
     pub(crate) fn set_score(&mut self, resource: ResourceId, node: NodeIndex, value: i32, cause: Cause) {
         let weight = &mut self.resources[resource.0 as usize].placing.0.allowed[node.at()];
         if weight.present && weight.score != value {
@@ -57,7 +57,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Adds to the scores of a resource and of everything in it.
+    /// Adds to the score of a resource and all its descendants on a node.
     pub(crate) fn prefer(&mut self, resource: ResourceId, node: NodeIndex, amount: i32, cause: Cause) {
         if self.node(node).latent {
             return;
@@ -71,12 +71,12 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Keeps a resource, and everything in it, from a node.
+    /// Bans a resource and all its descendants from a node.
     pub(crate) fn ban(&mut self, resource: ResourceId, node: NodeIndex, cause: Cause) {
         self.prefer(resource, node, -INFINITY, cause);
     }
 
-    /// Keeps a resource, and everything in it, from all nodes.
+    /// Bans a resource and all its descendants from all nodes.
     pub(crate) fn ban_everywhere(&mut self, resource: ResourceId, cause: Cause) {
         for node in self.node_indices() {
             self.ban(resource, node, cause);
@@ -103,14 +103,14 @@ impl<'a> Cluster<'a> {
                 open.extend(parts.flatten().map(|part| (part, true)));
                 continue;
             }
-            // Of a group whose members run together, the first draws the others.
+            // In a colocated group, only the first member gets the score. The others follow it.
             let all = self.rsc(resource).variant != Variant::Group || !self.group_is_colocated(resource);
             let parts = self.rsc(resource).children.iter().enumerate();
             open.extend(parts.map(|(place, part)| (*part, scored && (all || place == 0))));
         }
     }
 
-    /// Turns the nodes' health into preferences of everything.
+    /// Turns the health scores of nodes into location constraints for all resources.
     pub(crate) fn add_health(&mut self) {
         let sick: Vec<(NodeIndex, i32)> = self
             .node_indices()
@@ -143,8 +143,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// What runs on one node prefers to stay (a negative stickiness says nothing); in an opt-in cluster only where it is
-    /// still allowed.
+    /// Adds stickiness on the current node of each resource that is active on exactly one. Negative stickiness is ignored. In an
+    /// opt-in cluster, the node must still be allowed.
     fn apply_stickiness(&mut self) {
         for resource in self.resource_ids() {
             let known = self.rsc(resource);
@@ -158,7 +158,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// What a host that has left still holds is kept from all others. Parts of clones and bundles are never held.
+    /// Bans a resource that is locked to a shut-down host from all other nodes. Parts of clones and bundles are never locked.
     fn apply_shutdown_locks(&mut self) {
         if !self.properties.shutdown_lock {
             return;
@@ -172,7 +172,7 @@ impl<'a> Cluster<'a> {
             }
             match self.rsc(resource).lock_node {
                 Some(node) if !self.rsc(resource).running_on.is_empty() => {
-                    // It runs in spite of its lock, and is left in peace: the lock is forgotten.
+                    // The resource is active despite its lock. Leave it running, and clear the lock.
                     self.resource_action(resource, Task::LrmDelete, Some(node), false);
                     self.unlock(resource);
                 }
@@ -192,7 +192,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Where exclusive discovery is asked for, perhaps on no node at all, all others are closed.
+    /// Bans a resource with exclusive discovery from all nodes that its exclusive constraints do not name, even if they name
+    /// none.
     fn apply_exclusive_discovery(&mut self) {
         if self.locations.iter().all(|location| location.discovery != Discovery::Exclusive) {
             return;
@@ -209,20 +210,20 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// The resource whose location constraints a resource shares.
+    /// Returns the resource whose location constraints also apply to this one: its bundle or its top-level parent.
     pub(crate) fn located_by(&self, resource: ResourceId) -> ResourceId {
         let known = self.rsc(resource);
         let follows_bundle = known.variant == Variant::Primitive && !known.is_connection();
         known.bundle.filter(|_| follows_bundle).unwrap_or_else(|| self.top_of(resource))
     }
 
-    /// Whether some location constraint of a resource asks for exclusive discovery.
+    /// Whether a location constraint of the resource has exclusive discovery.
     fn is_confined(&self, resource: ResourceId) -> bool {
         let mut locations = self.rsc(resource).locations.iter();
         locations.any(|at| self.locations[*at].discovery == Discovery::Exclusive)
     }
 
-    /// Whether a group's members run together (always, unless an old option says otherwise).
+    /// Whether a group's members run on the same node. Only the legacy option `collocated` turns that off.
     pub(crate) fn group_is_colocated(&self, group: ResourceId) -> bool {
         self.rsc(group).meta.get("collocated").is_none_or(|value| score::is_true(value))
     }

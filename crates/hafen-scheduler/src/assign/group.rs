@@ -1,4 +1,4 @@
-//! Assigning a group: member by member, each pulled to the one before.
+//! Assigning a group: member by member, each colocated with the one before.
 
 use crate::model::{Cluster, NodeIndex, ResourceId};
 

@@ -1,4 +1,4 @@
-//! Which colocations concern a resource, and in which order they count.
+//! The lists of colocations that apply to each resource, and their order.
 
 use std::rc::Rc;
 
@@ -7,7 +7,7 @@ use crate::model::{Cluster, Colocation, Replica, ResourceId, Variant};
 use crate::score::INFINITY;
 
 impl<'a> Cluster<'a> {
-    /// Adds the colocations that groups, containers and bundles imply, and puts all colocations in their order.
+    /// Adds the colocations that groups, containers and bundles imply, then ranks all colocations.
     pub(crate) fn add_internal_colocations(&mut self) {
         for group in self.resource_ids() {
             if self.rsc(group).variant != Variant::Group || !self.group_is_colocated(group) {
@@ -30,7 +30,7 @@ impl<'a> Cluster<'a> {
         self.rank_colocations();
     }
 
-    /// Adds a colocation while resources are being assigned. It counts after those that its resources have.
+    /// Adds a mandatory colocation during the assignment. It is applied after the existing colocations of its resources.
     pub(super) fn add_late_colocation(&mut self, id: &str, dependent: ResourceId, primary: ResourceId) {
         self.add_internal_colocation(id, dependent, primary, INFINITY, true);
         for resource in [dependent, primary] {
@@ -62,7 +62,7 @@ impl<'a> Cluster<'a> {
         });
     }
 
-    /// Adds colocations that are in order to such a list; each comes before those that rank alike.
+    /// Merges sorted colocations into a sorted list. Each is inserted before those of equal rank.
     fn merge(&self, list: &mut Vec<usize>, more: impl Iterator<Item = usize>, side: Side) {
         if list.is_empty() {
             list.extend(more);
@@ -75,12 +75,12 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Colocations in which this resource is the dependent, with those that it has through what contains it.
+    /// Returns the colocations in which the resource is the dependent, including those inherited from its parents.
     pub(crate) fn this_with(&mut self, resource: ResourceId) -> Rc<[usize]> {
         self.list(resource, Side::Dependent)
     }
 
-    /// Colocations in which this resource is the primary, with those that it has through what contains it.
+    /// Returns the colocations in which the resource is the primary, including those inherited from its parents.
     pub(crate) fn with_this(&mut self, resource: ResourceId) -> Rc<[usize]> {
         self.list(resource, Side::Primary)
     }
@@ -123,7 +123,8 @@ impl<'a> Cluster<'a> {
         list.into()
     }
 
-    /// A bundle's colocations place its containers. For what runs inside they count when its roles are chosen.
+    /// Whether a bundle's colocations apply to a part. They always apply to its containers, and to the resource inside them only
+    /// when its roles are chosen.
     fn shares_colocations_of_bundle(&self, part: ResourceId) -> bool {
         let known = self.rsc(part);
         match (&known.clone, known.parent) {
@@ -133,7 +134,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// A later member of a group looks whether one before it is managed, and that may change.
+    /// Whether the list depends on earlier group members being managed. That can change, so such a list is not cached.
     fn depends_on_earlier_members(&self, resource: ResourceId, side: Side) -> bool {
         side == Side::Dependent
             && self
@@ -150,7 +151,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Adds the colocations of `container` that matter for `origin`, which is it or a part of it.
+    /// Adds the colocations of `container` that apply to `origin`, which is `container` itself or a related resource.
     fn collect(&self, container: ResourceId, origin: ResourceId, side: Side, list: &mut Vec<usize>) {
         let own = self.own_list(container, side);
         match self.rsc(container).variant {
@@ -168,8 +169,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// A group's colocations bind its first member (as dependent) or its last (as primary); what binds the members between
-    /// counts there too, since each is bound to the one before.
+    /// Adds the colocations of a group that apply to `origin`. They apply to the first member (as dependent) or the last (as
+    /// primary). So do the other members' colocations, because each member is colocated with the one before.
     fn collect_of_group(&self, group: ResourceId, origin: ResourceId, side: Side, list: &mut Vec<usize>) {
         let members = &self.rsc(group).children;
         let end = match side {
@@ -186,7 +187,7 @@ impl<'a> Cluster<'a> {
             }
             return;
         }
-        // Behind an unmanaged member the chain is broken, so that what is mandatory for the group must be said again.
+        // An unmanaged member breaks the chain, so later members need the group's mandatory colocations themselves.
         let broken = members.iter().take_while(|member| **member != origin).any(|at| !self.rsc(*at).managed);
         if side == Side::Dependent && broken {
             let mandatory = |at: &usize| self.colocations[*at].score >= INFINITY;

@@ -1,4 +1,4 @@
-//! Assignment: where each resource should run.
+//! The `assign` phase chooses a node for each resource.
 
 mod bundle;
 mod clone;
@@ -23,10 +23,10 @@ use crate::run::Options;
 use crate::score::INFINITY;
 use crate::score_rows::ScoreRow;
 
-/// Colocation chains are followed this deep before a dependent stops waiting for what it depends on.
+/// Limit of the recursion along colocation chains. Beyond it, a dependent is assigned without assigning its primary first.
 pub(crate) const DEPTH_LIMIT: usize = 800;
 
-/// What the assignment has found. Anything may read it, and only this module can write it.
+/// A result of the `assign` phase. Any module can read it, but only this one can write it.
 #[derive(Clone, Debug, Default)]
 pub struct Sealed<T>(T);
 
@@ -39,7 +39,7 @@ impl<T> std::ops::Deref for Sealed<T> {
     }
 }
 
-/// An assignment that has done nothing yet.
+/// Returns the initial state of the assignment.
 pub(crate) fn begin(options: Options) -> Sealed<Assignment> {
     Sealed(Assignment {
         journal: Journal::new(options.explain),
@@ -49,7 +49,7 @@ pub(crate) fn begin(options: Options) -> Sealed<Assignment> {
     })
 }
 
-/// A node with all of its capacity left.
+/// Returns the usage of a node that has all of its capacity left.
 pub(crate) fn unused(utilization: Amounts) -> Sealed<Usage> {
     Sealed(Usage { utilization, ..Usage::default() })
 }
@@ -63,11 +63,11 @@ impl<'a> Cluster<'a> {
         &mut self.nodes[node.at()].usage.0
     }
 
-    /// The scores that a new resource starts with.
+    /// Returns the initial assignment state and scores of a new resource.
     pub(crate) fn first_placing(&mut self, handle: ResourceId, resource: &Facts<'a>) -> Sealed<Placing> {
         let mut allowed = vec![Weight::default(); self.nodes.len()];
         let symmetric = self.properties.symmetric;
-        // The connection to a guest goes wherever its machine may.
+        // The connection to a guest node is allowed wherever its VM or container is.
         if symmetric || resource.is_connection() && resource.meta.contains_key("container") {
             for ((weight, node), at) in allowed.iter_mut().zip(&self.nodes).zip(0..) {
                 weight.present = !(node.latent || node.bundled && symmetric);
@@ -81,12 +81,12 @@ impl<'a> Cluster<'a> {
         Sealed(Placing { allowed, next_role, provisional: true, promotion_index, ..Placing::default() })
     }
 
-    /// Settles or limits the role that a resource is to have: its configuration and its failures do that, too.
+    /// Sets a resource's next role. The `input` phase also calls this, for the configuration and for failures.
     pub(crate) fn set_next_role(&mut self, resource: ResourceId, role: Role) {
         self.placing_mut(resource).next_role = role;
     }
 
-    /// A resource has nothing to do with a node, not even a score there.
+    /// Removes a node from a resource's score table.
     pub(crate) fn drop_node(&mut self, resource: ResourceId, node: NodeIndex) {
         self.placing_mut(resource).allowed[node.at()].present = false;
     }
@@ -95,7 +95,7 @@ impl<'a> Cluster<'a> {
         std::mem::take(&mut self.assignment.0.score_rows)
     }
 
-    /// Assigns everything.
+    /// Assigns all resources.
     pub(crate) fn assign_all(&mut self) {
         if self.properties.placement != Placement::Default {
             self.sort_by_need();
@@ -110,7 +110,8 @@ impl<'a> Cluster<'a> {
         self.show_capacities("Remaining");
     }
 
-    /// Assigns a resource of any kind, unless that is done. Without `stop_if_fail` it is only an attempt.
+    /// Assigns a resource of any variant, unless it is already assigned. Without `stop_if_fail`, a resource that gets no node is
+    /// not stopped yet.
     pub(crate) fn assign(
         &mut self,
         resource: ResourceId,
@@ -135,8 +136,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Settles the place of a primitive, or of all parts of a group. Without `force` an unusable node means none; without
-    /// `stop_if_fail` none does not yet mean that it is stopped.
+    /// Assigns a primitive, or all members of a group, to `node`. Without `force`, an unusable node counts as `None`. Without
+    /// `stop_if_fail`, a resource that gets no node is not stopped yet.
     pub(crate) fn place(
         &mut self,
         resource: ResourceId,
@@ -151,7 +152,7 @@ impl<'a> Cluster<'a> {
             return;
         }
         let usable = |node: &NodeIndex| {
-            // A guest may be off now: what is placed there waits for its start.
+            // A guest node may still be offline. Resources assigned to it wait for its start.
             let place = self.node(*node);
             let is_open = place.available() || place.guest && !place.left_alone;
             force || (self.rsc(resource).placing.allowed[node.at()].score >= 0 && is_open)
@@ -178,7 +179,7 @@ impl<'a> Cluster<'a> {
         self.show_utilization(resource, node);
     }
 
-    /// Takes an assignment back, with those of its parts.
+    /// Undoes the assignment of a primitive, or of a group and its members.
     pub(crate) fn unplace(&mut self, resource: ResourceId) {
         self.placing_mut(resource).provisional = true;
         if self.rsc(resource).variant == Variant::Group {
@@ -198,7 +199,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// The node to which a resource, or all parts of it, are assigned, with its score there.
+    /// Returns the node to which a resource or its parts are assigned, and the score there. Returns `None` if there is no such
+    /// node, or more than one.
     pub(crate) fn location(&self, resource: ResourceId) -> Option<(NodeIndex, i32)> {
         let known = self.rsc(resource);
         if known.children.is_empty() {
@@ -220,7 +222,7 @@ impl<'a> Cluster<'a> {
         found
     }
 
-    /// All nodes where parts of a resource are assigned.
+    /// Returns all nodes to which a resource or its parts are assigned.
     pub(crate) fn assigned_nodes(&self, resource: ResourceId) -> Vec<NodeIndex> {
         let mut nodes = Vec::new();
         for member in self.family(resource) {

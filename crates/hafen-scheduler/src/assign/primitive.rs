@@ -34,7 +34,7 @@ impl<'a> Cluster<'a> {
         self.rsc(resource).placing.assigned_to
     }
 
-    /// What is mandatory first, so that as much of it as possible is kept.
+    /// Applies a resource's colocations, the mandatory ones first, so that as many of those as possible are satisfied.
     fn apply_colocations(&mut self, resource: ResourceId, depth: usize) {
         let (this_with, with_this) = (self.this_with(resource), self.with_this(resource));
         for mandatory in [true, false] {
@@ -80,7 +80,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Decides on a node: the preferred one when nothing is better, else the best.
+    /// Assigns the resource to the preferred node if no other is better, otherwise to the best node.
     fn place_best(&mut self, resource: ResourceId, prefer: Option<NodeIndex>, stop_if_fail: bool) {
         let roomiest = self.ban_where_too_small(resource);
         if !self.rsc(resource).placing.provisional {
@@ -107,7 +107,7 @@ impl<'a> Cluster<'a> {
             .parent
             .map(|parent| self.rsc(parent))
             .is_some_and(|parent| parent.variant == Variant::Clone && parent.unique);
-        // Where it runs is as good as the best: it stays. Instances of unique clones have had that chance already.
+        // Stay on the current node if it ties with the best. Instances of unique clones already had that chance.
         if let Some(here) = current
             && !unique_instance
             && score(best) > 0

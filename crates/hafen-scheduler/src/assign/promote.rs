@@ -1,4 +1,4 @@
-//! Promotable clones: which instances are promoted.
+//! Chooses the instances of promotable clones to promote.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -13,12 +13,12 @@ use super::lists::Side;
 use super::wishes::{Asking, Via, scaled};
 
 impl<'a> Cluster<'a> {
-    /// The score that agents gave an instance for being promoted on a node.
+    /// Returns the promotion score that agents set for an instance on a node.
     fn promotion_score(&self, resource: ResourceId, node: NodeIndex) -> Option<i32> {
         let known = self.rsc(resource);
         if !known.children.is_empty() {
             let parts = known.children.iter().filter_map(|part| self.promotion_score(*part, node));
-            // The plain sum: one member that must not be promoted can be outweighed.
+            // Use a plain sum, so that other members can outweigh one that must not be promoted.
             return parts.reduce(i32::saturating_add);
         }
         if !self.counts_for_promotion(resource, node) {
@@ -33,7 +33,7 @@ impl<'a> Cluster<'a> {
         value.map(|value| score::parse(value).unwrap_or(0))
     }
 
-    /// Whether a promotion score of a node is meant for this instance.
+    /// Whether a node's promotion score applies to this instance.
     fn counts_for_promotion(&self, resource: ResourceId, node: NodeIndex) -> bool {
         let known = self.rsc(resource);
         let weight = known.placing.allowed[node.at()];
@@ -57,19 +57,19 @@ impl<'a> Cluster<'a> {
                 return true;
             }
         }
-        // Before anything was probed, permanent scores count everywhere.
+        // Before any probe has run, permanent scores count on every node.
         known.running_on.is_empty() && known.known_on.is_empty()
             || known.known_on.contains(&node)
             || known.running_on.contains(&node)
     }
 
-    /// Lets promotion scores decide where instances run.
+    /// Adds positive promotion scores to the placement scores of a clone's instances.
     pub(crate) fn add_promotion_scores(&mut self, clone: ResourceId) {
         if std::mem::replace(&mut self.placing_mut(clone).promotion_scores_added, true) {
             return;
         }
         for instance in self.rsc(clone).children.clone() {
-            // Until it is known better, its priority stands for its fitness.
+            // The promotion priority starts as the instance's priority.
             self.placing_mut(instance).promotion_priority = self.rsc(instance).priority;
             for node in self.node_indices() {
                 if !self.rsc(instance).placing.allowed[node.at()].present || !self.node(node).available() {
@@ -85,7 +85,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Changes what decides whether an instance is promoted.
+    /// Changes an instance's promotion priority, and records the cause in the journal.
     pub(crate) fn change_promotion(
         &mut self,
         resource: ResourceId,
@@ -97,7 +97,7 @@ impl<'a> Cluster<'a> {
         self.assignment.0.journal.write_promotion(priority, resource, node, change, cause);
     }
 
-    /// Chooses who is promoted.
+    /// Chooses the instances to promote, and sets the next role of each instance.
     pub(crate) fn choose_promoted(&mut self, clone: ResourceId) {
         for instance in self.rsc(clone).children.clone() {
             self.set_promotion_priority(clone, instance);
@@ -138,7 +138,7 @@ impl<'a> Cluster<'a> {
         let next_role = self.state_of(instance, false);
         match next_role {
             Role::Started | Role::Unknown => {
-                // Without a score it takes a location constraint to make an instance fit for promotion.
+                // An instance without a promotion score can be promoted only through a location constraint.
                 let value = self.promotion_score(instance, node).unwrap_or(-1);
                 self.change_promotion(instance, node, Change::Set(value), Cause::PromotionScore);
             }
@@ -171,8 +171,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Sorts the instances by how fit they are for promotion. What wants to be with the promoted role has a
-    /// say: for that the clone's own table stands for the instances, each at its node.
+    /// Sorts the instances by their suitability for promotion, including the preferences of resources colocated with the promoted
+    /// role. For that, the clone's own score table represents each instance at its assigned node.
     fn sort_promotable(&mut self, clone: ResourceId) {
         self.placing_mut(clone).merged = true;
         self.placing_mut(clone).chooses_roles = true;
@@ -250,7 +250,7 @@ impl<'a> Cluster<'a> {
         if order.is_ne() { order } else { self.compare_instances(left, right, wishes) }
     }
 
-    /// Where an instance would be promoted, if it may be.
+    /// Returns the node on which an instance would be promoted, or `None` if it is not eligible.
     fn promotion_node(
         &self,
         clone: ResourceId,
@@ -262,7 +262,7 @@ impl<'a> Cluster<'a> {
         for part in &known.children {
             self.promotion_node(clone, *part, counts, node_max)?;
         }
-        // An instance has its standing instead of its priority; the members of a cloned group keep theirs.
+        // An instance's promotion priority replaces its priority. Members of a cloned group keep theirs.
         let own = if known.parent == Some(clone) { 0 } else { known.priority };
         let fitness = score::add(own, known.placing.promotion_priority);
         let (node, _) = self.location(instance)?;

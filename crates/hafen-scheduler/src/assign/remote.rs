@@ -1,14 +1,15 @@
-//! Where connections, and what runs inside of something else, may be.
+//! Placement rules for remote connections, and for resources with a `container`.
 
 use crate::ledger::Cause;
 use crate::model::{Cluster, NodeIndex, ResourceId};
 use crate::score::INFINITY;
 
-/// How much the connection to a container prefers the container's host. It cannot be there when that is a remote node.
+/// Score with which the connection to a bundle's container prefers the container's host. It is finite, because the connection
+/// cannot run there if that host is a remote node.
 const NEAR_CONTAINER_SCORE: i32 = 10_000;
 
 impl Cluster<'_> {
-    /// Binds a resource to what it runs inside of, and keeps what needs the cluster stack from nodes without one.
+    /// Colocates a resource with its container, and bans resources that need the cluster stack from remote and guest nodes.
     pub(super) fn add_container_colocations(&mut self, resource: ResourceId) {
         let known = self.rsc(resource);
         if !known.managed {
@@ -52,19 +53,20 @@ impl Cluster<'_> {
         }
     }
 
-    /// The node that a resource runs on because its meta attribute `container` names that node's connection or machine.
+    /// Returns the node that a resource must run on because its meta attribute `container` names that node's connection, VM or
+    /// container.
     pub(crate) fn node_inside_container(&self, resource: ResourceId) -> Option<NodeIndex> {
         let known = self.rsc(resource);
         let container = known.container.filter(|_| !known.is_connection())?;
         self.rsc(container).connects.or_else(|| self.guest_in(container))
     }
 
-    /// The guest node that a machine is.
+    /// Returns the guest node that a VM or container provides.
     pub(crate) fn guest_in(&self, machine: ResourceId) -> Option<NodeIndex> {
         self.rsc(machine).fillers.iter().find_map(|filler| self.rsc(*filler).connects)
     }
 
-    /// Connections come first: they decide which nodes there are for all else.
+    /// Assigns the connections before all other resources, because they decide which remote nodes are available.
     pub(super) fn assign_connections(&mut self) {
         for resource in self.top.clone() {
             if self.rsc(resource).connects.is_some() {

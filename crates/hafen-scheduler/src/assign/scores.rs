@@ -1,4 +1,4 @@
-//! Choosing among nodes, and the text of the scores.
+//! Ranks nodes, and collects the scores for output.
 
 use std::cmp::Ordering;
 
@@ -7,7 +7,7 @@ use crate::score::INFINITY;
 use crate::score_rows::ScoreRow;
 
 impl<'a> Cluster<'a> {
-    /// The nodes of a resource's table, best first: score, then load, then where it runs, then name.
+    /// Returns the nodes in a resource's score table, best first: by score, then load, then the current node, then name.
     pub(crate) fn sorted_nodes(&self, resource: ResourceId, active: Option<NodeIndex>) -> Vec<NodeIndex> {
         let table = &self.rsc(resource).placing.allowed;
         let mut nodes: Vec<NodeIndex> = self.node_indices().filter(|node| table[node.at()].present).collect();
@@ -23,7 +23,7 @@ impl<'a> Cluster<'a> {
         if self.node(node).available() { score } else { -INFINITY }
     }
 
-    /// Which of two nodes with the same score is better.
+    /// Breaks the tie between two nodes with the same score. The better one sorts first.
     fn compare_nodes(&self, left: NodeIndex, right: NodeIndex, active: Option<NodeIndex>) -> Ordering {
         let by_name = || self.node(left).uname.cmp(&self.node(right).uname);
         if self.properties.placement == Placement::Minimal {
@@ -41,7 +41,7 @@ impl<'a> Cluster<'a> {
             .then_with(by_name)
     }
 
-    /// All nodes, best first, as they are for no resource in particular.
+    /// Returns all nodes, best first, regardless of any resource.
     pub(crate) fn nodes_by_worth(&self) -> Vec<NodeIndex> {
         let mut nodes: Vec<NodeIndex> = self.node_indices().collect();
         nodes.sort_by(|left, right| {
@@ -52,8 +52,8 @@ impl<'a> Cluster<'a> {
         nodes
     }
 
-    /// Where a resource counts as active: the source of a migration that is under way; where it matters, the first node
-    /// that can be trusted.
+    /// Returns the node on which a resource counts as active. That is the source of a migration in progress; otherwise the first
+    /// clean online node, unless the resource requires fencing; otherwise the first node.
     pub(crate) fn active_node(&self, resource: ResourceId) -> Option<NodeIndex> {
         let known = self.rsc(resource);
         let first = known.running_on.first().copied();
@@ -67,7 +67,7 @@ impl<'a> Cluster<'a> {
         first
     }
 
-    /// Adds a resource's scores, and those of its parts, to what is shown.
+    /// Adds the scores of a resource and its descendants to the score output.
     pub(crate) fn show_scores(&mut self, resource: ResourceId, function: &'static str) {
         #[cfg(test)]
         self.check_journal(resource);
@@ -90,7 +90,7 @@ impl<'a> Cluster<'a> {
         self.assignment.0.score_rows.extend(rows);
     }
 
-    /// Whether the journal tells the scores that a resource has.
+    /// Records a contradiction for each score of the resource that differs from a replay of the journal.
     #[cfg(test)]
     pub(crate) fn check_journal(&mut self, resource: ResourceId) {
         use crate::ledger::Measure;
@@ -112,7 +112,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// A resource, then its parts, depth first.
+    /// Returns a resource and its descendants, depth first.
     pub(crate) fn family_in_order(&self, resource: ResourceId) -> Vec<ResourceId> {
         let mut ordered = Vec::new();
         let mut open = vec![resource];

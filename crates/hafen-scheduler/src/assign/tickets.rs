@@ -1,10 +1,11 @@
-//! Tickets: what a site may run.
+//! Ticket constraints, which decide the resources that a site may run.
 
 use crate::ledger::Cause;
 use crate::model::{Cluster, LossPolicy, ResourceId, Role, Ticket, TicketConstraint, Variant};
 
 impl<'a> Cluster<'a> {
-    /// Lets lost tickets stop, demote, block or fence what depends on them, and missing ones keep it from starting.
+    /// Applies the loss policy (stop, demote, freeze or fence) to active resources whose ticket is lost, and keeps resources
+    /// without their ticket from starting.
     pub(crate) fn apply_tickets(&mut self) {
         for at in 0..self.ticket_constraints.len() {
             let constraint = self.ticket_constraints[at].clone();
@@ -20,8 +21,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// A primitive that depends, itself or through what contains it, on a ticket which is not there, or only in standby. (Promotion is refused where promotable
-    /// instances are chosen.)
+    /// Handles a primitive that depends, directly or through a parent, on a ticket that is not granted or is in standby.
+    /// Promotion is refused separately, in `require_tickets_for_promotion`.
     fn apply_missing_ticket(
         &mut self,
         resource: ResourceId,
@@ -31,7 +32,8 @@ impl<'a> Cluster<'a> {
     ) {
         let promoted = constraint.role == Some(Role::Promoted);
         if ticket.granted || self.rsc(resource).running_on.is_empty() {
-            // Nothing was lost. A constraint on the promoted role lets everything else run, if it does not say stop.
+            // The ticket is in standby, or the resource is inactive, so nothing was lost. A constraint on the promoted role
+            // allows the other roles, unless its loss policy is `stop`.
             if !promoted || constraint.loss == LossPolicy::Stop {
                 self.ban_everywhere(resource, Cause::Ticket(at));
             }

@@ -1,4 +1,4 @@
-//! Capacity: what nodes have, what resources need.
+//! Utilization: the capacity of nodes, and the requirements of resources.
 
 use std::cmp::{Ordering, Reverse};
 
@@ -41,8 +41,8 @@ impl<'a> Cluster<'a> {
         needs.iter().all(|(name, need)| *need <= amount(capacity, name).unwrap_or(0))
     }
 
-    /// Bans a resource from nodes that lack the capacity for it and all that must go with it. Where no node has that much,
-    /// it is banned only where it does not fit itself, and the node with the most room is returned.
+    /// Bans a resource from nodes that lack the capacity for it and all resources that must run with it. If no node has that
+    /// much, bans it only where it does not fit alone, and returns the node with the most free capacity.
     pub(crate) fn ban_where_too_small(&mut self, resource: ResourceId) -> Option<NodeIndex> {
         if self.properties.placement == Placement::Default {
             return None;
@@ -87,7 +87,7 @@ impl<'a> Cluster<'a> {
         order.into_iter().map(|at| nodes[at]).collect()
     }
 
-    /// What a resource and everything in it needs, as far as that is not placed and is not counted already.
+    /// Adds the utilization of a resource and its parts to `needs`, except for those already assigned or in `counted`.
     fn add_needs(&self, resource: ResourceId, counted: &[ResourceId], needs: &mut Amounts) {
         let known = self.rsc(resource);
         if !known.placing.provisional {
@@ -139,7 +139,7 @@ impl<'a> Cluster<'a> {
             || self.rsc(group).parent.is_some_and(|parent| self.rsc(parent).variant == Variant::Clone)
     }
 
-    /// A resource and all that must run where it runs.
+    /// Returns a resource and all resources that must run on the same node.
     fn colocated_resources(&mut self, resource: ResourceId) -> Vec<ResourceId> {
         let mut found = Vec::new();
         let mut seen = vec![false; self.resources.len()];
@@ -171,7 +171,7 @@ impl<'a> Cluster<'a> {
                 Side::Dependent => (resource, colocation.primary, colocation.primary),
                 Side::Primary => (colocation.dependent, resource, colocation.dependent),
             };
-            // Which instance of the clone the dependent will be with is not known.
+            // The clone instance with which the dependent will run is not known yet.
             let vague = side == Side::Primary
                 && self.rsc(resource).variant == Variant::Clone
                 && self.rsc(other).variant != Variant::Clone;
@@ -184,7 +184,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Which node has more capacity left (it comes first), by the number of kinds in which it has more.
+    /// Compares two nodes by the number of utilization attributes in which each has more left. The node with more sorts first.
     pub(crate) fn compare_capacity(&self, left: NodeIndex, right: NodeIndex) -> Ordering {
         let (left, right) = (&self.node(left).usage.utilization, &self.node(right).usage.utilization);
         let mut more = 0_i32;
@@ -199,7 +199,8 @@ impl<'a> Cluster<'a> {
         0.cmp(&more)
     }
 
-    /// With a placement strategy, what has the higher priority is placed first; then what prefers its place more.
+    /// Sorts the resources for a placement strategy: by priority, then by the score on their current node, then by their scores
+    /// on all nodes.
     pub(crate) fn sort_by_need(&mut self) {
         let nodes = self.nodes_by_worth();
         #[allow(clippy::type_complexity, reason = "a key to sort by, and what is sorted")]

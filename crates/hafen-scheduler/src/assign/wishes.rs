@@ -1,4 +1,5 @@
-//! Wishes: what the scores of a resource mean for those with which it is colocated.
+//! Merges the location preferences of a resource into the scores of the resources that it is colocated with. Identifiers call
+//! such a preference a `wish`.
 
 use crate::ledger::{Cause, Change};
 use crate::model::{Cluster, Node, NodeIndex, ResourceId, Variant, Weight};
@@ -6,44 +7,45 @@ use crate::score::{self, INFINITY};
 
 use super::lists::Side;
 
-/// How deep the wishes of dependents of dependents are followed.
+/// Limit of the depth to which preferences are followed along colocations.
 const DEPTH_LIMIT: usize = 400;
 
-/// How many resources are asked for their wishes before one is decided. Colocations that meet again and again make more
-/// ways than anybody can walk.
+/// Limit of resources visited in one merge. Colocation chains that branch and rejoin repeatedly have too many paths to follow
+/// them all.
 const STEP_LIMIT: usize = 200_000;
 
-/// In a table under work: a node that wishes would have closed, and that takes no more of them.
+/// Marker score in a working table for a node that merged preferences would have banned. No further preferences are added to that
+/// node.
 const CUT: i32 = -100 * INFINITY;
 
-/// Whose table is filled, and how.
+/// Options for merging preferences into a score table.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Asking {
-    /// Whose scores these will be; none for a table that is only compared.
+    /// The resource that gets the scores; `None` for a table that is only used for comparison.
     pub(crate) owner: Option<ResourceId>,
-    /// Which colocations are followed from one resource to the next.
+    /// The direction in which colocations are followed.
     pub(crate) side: Side,
-    /// What would leave no node is not taken.
+    /// Whether to discard preferences that would leave no usable node.
     pub(crate) cautious: bool,
-    /// Nothing may become negative.
+    /// Whether merging must not make a score negative.
     pub(crate) nonnegative: bool,
 }
 
-/// The colocation over which wishes come, and how much of them arrives.
+/// The colocation through which preferences are merged, and the factor that scales them.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Via {
     pub(crate) colocation: usize,
     pub(crate) factor: f32,
 }
 
-/// The part of a score that a colocation passes on.
+/// Returns `factor` multiplied by a colocation's score as a fraction of infinity.
 #[allow(clippy::cast_precision_loss, reason = "scores are below 2^24, and Pacemaker rounds the same way")]
 pub(crate) fn scaled(factor: f32, score: i32) -> f32 {
     factor * score as f32 / INFINITY as f32
 }
 
 impl<'a> Cluster<'a> {
-    /// Adds the wishes of a dependent (and of its own dependents) to the primary's scores.
+    /// Adds the preferences of a dependent, and of its own dependents, to the primary's scores.
     pub(crate) fn add_dependent_scores(&mut self, primary: ResourceId, at: usize) {
         if !self.has_influence(at) {
             return;
@@ -63,13 +65,13 @@ impl<'a> Cluster<'a> {
         self.assignment.0.spare_tables.push(before);
     }
 
-    /// A resource's own scores, with the wishes of those that it is colocated with.
+    /// Returns a resource's scores, merged with the preferences of the resources that it is colocated with.
     pub(crate) fn scores_with_wishes(&mut self, resource: ResourceId, side: Side) -> Vec<Weight> {
         let asking = Asking { owner: None, side, cautious: false, nonnegative: false };
         let mut source = resource;
         while self.rsc(source).variant == Variant::Group
             && let Some(&end) = match side {
-                // The last member is bound to all others.
+                // The last member is colocated, through the chain, with all others.
                 Side::Dependent => self.rsc(source).children.last(),
                 Side::Primary => self.rsc(source).children.first(),
             }
@@ -86,7 +88,7 @@ impl<'a> Cluster<'a> {
         work
     }
 
-    /// Adds to a table what a resource wishes, and what others wish of that resource.
+    /// Adds the preferences of `source`, and of the resources colocated with it, to the table `work`.
     pub(crate) fn ask(&mut self, source: ResourceId, via: Via, asking: Asking, work: &mut Vec<Weight>) {
         let mut steps = 0;
         self.ask_at(source, via, asking, work, 0, &mut steps);
@@ -130,7 +132,7 @@ impl<'a> Cluster<'a> {
         self.placing_mut(source).merged = false;
     }
 
-    /// A copy of a table.
+    /// Copies a table, reusing a spare allocation if there is one.
     fn spare_table(&mut self, table: &[Weight]) -> Vec<Weight> {
         let mut copy = self.assignment.0.spare_tables.pop().unwrap_or_default();
         copy.clear();
@@ -163,7 +165,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Ends the special standing of nodes that wishes would have closed.
+    /// Replaces the `CUT` marker with a score of 1.
     fn open_cut_nodes(&mut self, work: &mut [Weight], asking: Asking) {
         if !asking.nonnegative {
             return;
@@ -188,7 +190,7 @@ impl<'a> Cluster<'a> {
         let influence = self.has_influence(via.colocation);
         let stickiness = self.rsc(self.colocations[via.colocation].primary).stickiness;
         let particular = self.particular_wishes(source, via.colocation, asking.owner);
-        // Most colocations are mandatory, and pass on all of a score.
+        // Most colocations are mandatory, and pass on the whole score.
         let whole = (via.factor - 1.0).abs() < f32::EPSILON;
         let table = &self.resources[source.0 as usize].placing.allowed;
         for (((weight, own), node), at) in work.iter_mut().zip(table).zip(&self.nodes).zip(0..) {
@@ -199,8 +201,8 @@ impl<'a> Cluster<'a> {
                 None => own_wish(own, node),
                 Some(wishes) => wishes[at as usize],
             };
-            // What keeps away from the primary does not draw it to where it does not want to be itself: only when it has one
-            // place, and the primary is not too lazy to leave it.
+            // In an anti-colocation, the dependent's negative score for a node does not attract the primary to that node. The
+            // exception is a dependent with only one allowed node, if the score outweighs the primary's stickiness.
             let moves = only_place && influence && stickiness < -wish;
             if via.factor < 0.0 && wish < 0 && !moves {
                 continue;
@@ -224,7 +226,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// What a resource wishes of each node, where that is not just its own score there.
+    /// Returns the preference of `source` for each node, or `None` if these are simply its own scores.
     fn particular_wishes(
         &self,
         source: ResourceId,
@@ -244,7 +246,7 @@ impl<'a> Cluster<'a> {
         }
         let table = adjusted.as_ref().unwrap_or(&self.rsc(source).placing.allowed);
         let own = |node: NodeIndex| own_wish(&table[node.at()], self.node(node));
-        // Of nodes that are one for the colocation, the best counts.
+        // Among nodes that the colocation treats as the same, the best score counts.
         let best = |node: NodeIndex| {
             let alike =
                 |other: &NodeIndex| self.same_place(&self.colocations[at], (owner, node), (source, *other));
@@ -260,8 +262,8 @@ impl<'a> Cluster<'a> {
         open.take(2).count() == 1
     }
 
-    /// The location preferences of a group are given to its first member only. Where another member is named in a
-    /// colocation, they count all the same.
+    /// Returns the scores of `source` with its group's location constraints added, if it is a later member that a colocation
+    /// names as dependent. Only a group's first member gets those scores directly.
     fn with_group_locations(&self, source: ResourceId, at: usize) -> Option<Vec<Weight>> {
         let colocation = &self.colocations[at];
         let group = self.rsc(source).parent.map(|parent| self.rsc(parent))?;
@@ -288,13 +290,13 @@ impl<'a> Cluster<'a> {
     }
 }
 
-/// A resource's score for a node.
+/// Returns a resource's score for a node, or minus infinity if the node is unavailable or not in the table.
 #[inline]
 fn own_wish(weight: &Weight, node: &Node) -> i32 {
     if weight.present && node.available() { weight.score } else { -INFINITY }
 }
 
-/// A scaled score as an integer; what is not nothing stays something.
+/// Scales a score and rounds it. A non-zero product that would round to 0 becomes 1 or -1, by the sign of `factor`.
 #[allow(
     clippy::cast_precision_loss,
     clippy::cast_possible_truncation,

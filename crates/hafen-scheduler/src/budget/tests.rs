@@ -36,7 +36,7 @@ fn the_longest_chain_is_the_time() {
     let names: Vec<&str> = budget.recoveries.iter().map(|recovery| recovery.resource.as_str()).collect();
     assert_eq!(names, ["vm1", "disk", "alone"], "{budget:#?}");
     let longest = budget.longest().expect("a recovery");
-    // Seen: 1 + 1.2 until it is noticed, 4 of delay, 30 for the device, then the disk and the machine.
+    // Expected: 1 s + 1.2 s for detection, 4 s of delay, 30 s for the device, then the measured starts of the disk and the VM.
     assert_eq!(longest.expected.total_ms, 1000 + 1200 + 4000 + 30_000 + 1500 + 700);
     assert_eq!(longest.worst.total_ms, 1000 + 1200 + 4000 + 30_000 + 20_000 + 90_000);
     assert_eq!(longest.host, "host2");

@@ -1,11 +1,11 @@
-//! Plans that could not be carried out: actions that wait for each other.
+//! Repairs plans that could not be executed, because actions wait for each other or for an action outside the plan.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::probes::is_stop;
 use crate::plan::{Action, ActionKind, Plan};
 
-/// The resources whose migration waits for a start that in turn waits for that migration.
+/// Returns the resources whose migration waits for a start that in turn waits for that migration.
 pub(crate) fn migrations_on_cycles(plan: &Plan) -> Vec<String> {
     let inputs = |then: &Action| -> Vec<&Action> {
         let all = then.inputs.iter().filter_map(|input| plan.action(*input));
@@ -23,7 +23,7 @@ pub(crate) fn migrations_on_cycles(plan: &Plan) -> Vec<String> {
     migrations.filter(is_on_cycle).filter_map(resource_of).map(str::to_owned).collect()
 }
 
-/// Takes away inputs that close a cycle, so that every plan can be carried out.
+/// Removes inputs that close a cycle, so that every plan can be executed.
 pub(crate) fn break_cycles(actions: &mut [Action], warnings: &mut Vec<String>) {
     let mut waiting: BTreeMap<u32, usize> =
         actions.iter().map(|action| (action.id, action.inputs.len())).collect();
@@ -67,7 +67,8 @@ pub(crate) fn break_cycles(actions: &mut [Action], warnings: &mut Vec<String>) {
     }
 }
 
-/// A probe on a remote node waits for the connection, and that for fencings, which may wait for this stop.
+/// Whether `then` is a stop that waits for a probe on a remote node. Such a probe waits for the connection, the connection waits
+/// for fencings, and those may wait for this stop.
 fn is_stop_after_remote_probe(then: &Action, first: &Action) -> bool {
     is_stop(then) && first.router.is_some() && first.task() == "monitor"
 }
@@ -76,7 +77,7 @@ fn is_start(action: &Action) -> bool {
     matches!(action.task(), "start" | "running" | "promote" | "promoted")
 }
 
-/// The resource or instance that an action is for.
+/// Returns the ID of an action's resource or instance.
 fn resource_of(action: &Action) -> Option<&str> {
     match &action.kind {
         ActionKind::Resource { resource, .. } => Some(resource.long_id.as_ref().unwrap_or(&resource.id)),
@@ -87,8 +88,8 @@ fn resource_of(action: &Action) -> Option<&str> {
     }
 }
 
-/// Whether a link is within one resource, group or clone, or from a connection to its node. Such links keep a resource from
-/// running twice. The others come from constraints.
+/// Whether an ordering is within one resource, group or clone, or from a connection to its node. Such orderings keep a resource
+/// from running twice. The others come from constraints.
 fn is_inner(then: &Action, first: &Action) -> bool {
     let opens = matches!(first.kind, ActionKind::Pseudo { .. })
         && matches!(first.task(), "start" | "stop" | "promote" | "demote");
@@ -101,8 +102,8 @@ fn is_inner(then: &Action, first: &Action) -> bool {
         || resource_of(first).is_some_and(|id| [resource_of(then), node].contains(&Some(id)))
 }
 
-/// An action on a cycle and its input there, by their places. What only waits for the cycle keeps its inputs. A stop rather goes
-/// ahead than a start, and a fencing is given up last.
+/// Chooses the ordering to cut from a cycle, and returns the indexes of the action and its input. Actions that only wait for the
+/// cycle keep their inputs. Releasing a stop is preferred to releasing a start, and a wait for a fencing is cut last.
 fn weakest_link(actions: &[Action], done: &BTreeSet<u32>) -> Option<(usize, usize)> {
     let stuck = actions.iter().enumerate().filter(|(_, action)| !done.contains(&action.id));
     let stuck: BTreeMap<u32, usize> = stuck.map(|(at, action)| (action.id, at)).collect();
@@ -124,9 +125,10 @@ fn weakest_link(actions: &[Action], done: &BTreeSet<u32>) -> Option<(usize, usiz
     })
 }
 
-/// Takes away what waits for something outside of the plan, and what waits for that: whoever carries out the plan would
-/// not come to it either. Only without quorum do stops go ahead: what is lost cannot be fenced then, and the others may fence
-/// this part before what it waits for comes about.
+/// Removes the actions that wait, directly or indirectly, for an action outside the plan. The coordinator would never reach them.
+///
+/// Without quorum, stops run anyway. Lost hosts cannot be fenced then, and the other partition may fence this one before the
+/// awaited action happens.
 pub(crate) fn leave_out_what_waits_in_vain(plan: &mut Plan) {
     let mut gone: BTreeSet<u32> = plan.outside.drain(..).map(|action| action.id).collect();
     if gone.is_empty() {

@@ -1,4 +1,4 @@
-//! What an action of the plan is, and what it is about.
+//! Converts the scheduler's actions, resources and nodes to their form in the plan.
 
 use crate::actions::Shared;
 use crate::input::status::base_name;
@@ -15,7 +15,7 @@ impl Cluster<'_> {
         let known = self.rsc(resource);
         let anonymous = known.instance.is_some() && !known.unique;
         let (id, long_id) = if known.orphan && known.history_id != known.id {
-            // An instance that is too many has only its own name: the common one belongs to those that stay.
+            // A surplus instance is addressed by its name in the history. Its own ID becomes the long ID.
             (known.history_id.clone(), Some(known.id.clone()))
         } else if anonymous {
             let long = if known.history_id == base_name(&known.id) {
@@ -80,7 +80,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// The key that history knows, and the scheduler's own where it differs.
+    /// Returns the action's key in the history, and the scheduler's own key if the resource has another name there.
     pub fn printed_key(&self, action: ActionId) -> (String, Option<String>) {
         let known = self.act(action);
         let Some(resource) = known.resource else { return (self.key_of(action), None) };

@@ -1,4 +1,4 @@
-//! From agreed actions to the plan: which actions are part of it, on what each waits, with which attributes.
+//! The `build` phase turns the ordered actions into the plan: which actions it contains, their inputs, and their attributes.
 
 mod cycles;
 mod kinds;
@@ -16,7 +16,6 @@ use crate::plan::{Action, GraphParameters, Plan};
 use crate::score;
 
 impl<'a> Cluster<'a> {
-    /// The finished plan.
     pub(crate) fn build_plan(&self) -> Plan {
         let is_wanted: Vec<bool> = (0..u32::try_from(self.actions.len()).unwrap_or(u32::MAX))
             .map(|at| self.is_wanted(ActionId(at)))
@@ -60,12 +59,13 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// All actions in the order in which Pacemaker lists them: resource by resource (a group's own before its members',
-    /// a clone's after its instances'), the last made first; then a bundle's own, and those that belong to no resource. Whoever carries out
-    /// the plan takes what is ready in this order.
+    /// Returns all actions in the order in which Pacemaker lists them. The coordinator dispatches ready actions in this order.
+    ///
+    /// They are listed resource by resource, newest first. A group's own actions come before its members', and a clone's after
+    /// its instances'. Last come those of bundles and those without a resource.
     pub(crate) fn graph_order(&self) -> Vec<ActionId> {
         let mut ordered = Vec::with_capacity(self.actions.len());
-        // What is left to list: a resource's own actions, or all of it.
+        // Stack of resources to list. The flag means only the resource's own actions, without its children.
         let mut open: Vec<(ResourceId, bool)> = self.top.iter().rev().map(|top| (*top, false)).collect();
         while let Some((resource, own)) = open.pop() {
             let known = self.rsc(resource);
@@ -107,7 +107,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// The node that is down when an action is complete.
+    /// Returns the node that is down once an action has completed.
     fn downed_by(&self, action: ActionId) -> Option<NodeIndex> {
         let known = self.act(action);
         match known.task {

@@ -1,13 +1,14 @@
-//! Which probes a part without quorum waits for when it stops everything.
+//! Limits the probes that stops wait for when a partition without quorum stops all resources.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::plan::{Action, ActionKind, NodeRef, Plan};
 
-/// Pacemaker's graph has stops wait for the probes of all hosts, which may find something that must be stopped before. Without
-/// quorum a stop waits for those of its own host alone: a member that has just joined may be slow or hang, and would keep the others
-/// running what they must not.
+/// Makes each stop wait only for the probes of its own host, if the plan stops everything for lack of quorum.
+///
+/// In Pacemaker's graph, stops wait for the probes of all hosts, which may find a resource that must stop first. But a host that
+/// has just joined may be slow or hang, and the others would keep running resources without quorum.
 pub(crate) fn await_own_probes_alone(plan: &mut Plan) {
     if !plan.stops_all {
         return;
@@ -28,7 +29,8 @@ pub(crate) fn await_own_probes_alone(plan: &mut Plan) {
     }
 }
 
-/// What a group or a clone waits for before it stops, its members wait for: they know their hosts.
+/// Returns, by action ID, the probes that each action inherits from a group's or clone's stop pseudo-action before it. The
+/// members must wait for these themselves, because only they have a host.
 fn behind_joints(actions: &[Action], probes: &BTreeMap<u32, Arc<NodeRef>>) -> BTreeMap<u32, BTreeSet<u32>> {
     let is_joint = |action: &Action| is_stop(action) && action.node.is_none();
     let joints: BTreeSet<u32> =
@@ -64,7 +66,7 @@ fn probe(action: &Action) -> Option<(u32, Arc<NodeRef>)> {
     (task == "monitor").then(|| Some((action.id, action.node.clone()?)))?
 }
 
-/// Whether an action stops or demotes something, or stands for that.
+/// Whether an action is a stop or demotion, or a pseudo-action for one.
 pub(super) fn is_stop(action: &Action) -> bool {
     matches!(action.task(), "stop" | "stopped" | "demote" | "demoted")
 }

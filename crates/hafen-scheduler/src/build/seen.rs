@@ -1,11 +1,13 @@
-//! How actions look when the graph gets to them: a clone learns what it has to tell only when its own turn comes, and what
-//! stands before it in the graph has seen it as it was.
+//! Tracks action flags that change while the graph is built.
+//!
+//! A clone's flags and notifications are updated only in its turn, which is its position among the top-level resources. Actions
+//! earlier in the graph see its flags from before that update.
 
 use std::collections::BTreeMap;
 
 use crate::model::{ActionId, Cluster, ResourceId};
 
-/// An action as it was before its clone's turn.
+/// An action's flags before its clone's turn.
 #[derive(Clone, Copy, Debug)]
 struct Before {
     /// The clone's turn.
@@ -14,16 +16,16 @@ struct Before {
     runnable: bool,
 }
 
-/// What changed while the graph was made.
+/// The flag changes made while the graph was built.
 #[derive(Debug, Default)]
 pub(crate) struct Seen {
-    /// The turn of each resource, by its number.
+    /// The turn of each resource, by resource index.
     turns: Vec<usize>,
     before: BTreeMap<ActionId, Before>,
 }
 
 impl Cluster<'_> {
-    /// The turns of all resources: those of the outermost that they belong to.
+    /// Gives each resource the turn of its top-level parent.
     pub(crate) fn count_turns(&mut self) {
         let mut turns = vec![usize::MAX; self.resources.len()];
         for (turn, top) in self.top.iter().enumerate() {
@@ -34,13 +36,13 @@ impl Cluster<'_> {
         self.seen.turns = turns;
     }
 
-    /// The actions of a clone and its parts, as they are.
+    /// Returns the actions of a clone and its parts, each with its current `optional` and `runnable` flags.
     pub(crate) fn states_in(&self, clone: ResourceId) -> Vec<(ActionId, bool, bool)> {
         let state = |action: &ActionId| (*action, self.act(*action).optional, self.act(*action).runnable);
         self.family(clone).into_iter().flat_map(|member| self.rsc(member).actions.iter().map(state)).collect()
     }
 
-    /// Remembers what a clone's turn has changed.
+    /// Records the earlier flags of the actions that a clone's turn has changed.
     pub(crate) fn remember_turn(&mut self, turn: usize, states: &[(ActionId, bool, bool)]) {
         for &(action, optional, runnable) in states {
             let known = self.act(action);
@@ -50,7 +52,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// Whether an action need not happen, and whether it can, as another one saw it.
+    /// Returns the `optional` and `runnable` flags of `action`, as `then` saw them in its turn.
     pub(crate) fn seen_by(&self, then: ActionId, action: ActionId) -> (bool, bool) {
         let known = self.act(action);
         if let Some(before) = self.seen.before.get(&action) {

@@ -1,9 +1,9 @@
-//! Which actions are part of the plan, and on which of the others each waits.
+//! Selects the actions of the plan, and the inputs that each one waits for.
 
 use crate::model::{ActionId, Cluster, Task, Variant};
 use crate::order::relation;
 
-/// Relations that only order: they do not change what happens.
+/// Relation flags that only order actions, and do not change whether they run.
 const ONLY_ORDER: u32 =
     relation::ORDERED | relation::FIRST_IMPLIES_THEN_GRAPHED | relation::THEN_IMPLIES_FIRST_GRAPHED;
 
@@ -14,7 +14,7 @@ impl Cluster<'_> {
         if !known.runnable || known.optional && !known.shown {
             return false;
         }
-        // What is not managed is only looked at, and no longer looked at.
+        // An unmanaged resource gets only probes, recurring operations and their cancellations.
         let unmanaged = known.resource.is_some_and(|resource| !self.rsc(resource).managed);
         if unmanaged && known.task != Task::Monitor && known.interval_ms == 0 {
             return false;
@@ -26,7 +26,7 @@ impl Cluster<'_> {
         if is_remote || known.resource.is_some_and(|resource| self.rsc(resource).left_alone) {
             return false;
         }
-        // The coordinator can forget history for a node that is away.
+        // The coordinator can delete the history of an offline node.
         known.task == Task::LrmDelete
             || known
                 .node
@@ -34,7 +34,8 @@ impl Cluster<'_> {
                 .is_some_and(|node| node.online && !node.unclean || node.guest && !node.link.needs_reset)
     }
 
-    /// What stands before an action, in the order of the actions. Several relations between the same two actions count as one that means it all.
+    /// Returns the actions ordered before `then`, sorted by ID, with their relation flags. Several relations between the same two
+    /// actions are merged.
     pub fn relations_before(&self, then: ActionId) -> Vec<(ActionId, u32)> {
         let mut relations = self.before(then).to_vec();
         relations.sort_unstable_by_key(|(first, _)| *first);
@@ -48,11 +49,11 @@ impl Cluster<'_> {
         relations
     }
 
-    /// The actions of the plan that an action waits for, in the order in which they are related to it.
+    /// Returns the actions that `then` waits for, in the order of `relations_before`.
     #[must_use]
     pub fn inputs_as_related(&self, then: ActionId) -> Vec<ActionId> {
         let relations = self.relations_before(then);
-        // What is required, and yet not part of the plan, is waited for in vain.
+        // A required action counts as an input even if it is not in the plan, where it never completes.
         let required = |first: ActionId| !self.seen_by(then, first).0 || self.act(first).shown;
         relations
             .into_iter()
@@ -74,7 +75,7 @@ impl Cluster<'_> {
         {
             return false;
         }
-        // What the order means for migrations has relations of its own.
+        // For a migration, this ordering is replaced by separate relations.
         let migrates = known.migratable && known.runnable;
         if flags & relation::IF_FIRST_UNMIGRATABLE != 0 && migrates {
             return false;
@@ -83,7 +84,7 @@ impl Cluster<'_> {
             return false;
         }
         if flags == relation::IF_ON_SAME_NODE_OR_TARGET {
-            // What a migration brings counts where it arrives.
+            // A migration counts against the capacity of its target.
             let place = match other.resource {
                 Some(resource) if other.task == Task::MigrateTo => self.rsc(resource).placing.assigned_to,
                 _ => other.node,
@@ -91,14 +92,15 @@ impl Cluster<'_> {
             return known.node == place && !known.optional;
         }
         if flags == relation::IF_REQUIRED_ON_SAME_NODE {
-            // Pseudo-actions are on no node, and concern all.
+            // Pseudo-actions have no node, and match every node.
             let apart = known.node.zip(other.node).is_some_and(|(one, another)| one != another);
             return !apart && !known.optional;
         }
         !self.fails_unmanaged(first, then)
     }
 
-    /// A stop that failed where the resource is not managed does not hold up the shutdown of a clone.
+    /// Whether `first` is the stop of a failed, unmanaged resource and `then` belongs to a clone. Such a stop does not block the
+    /// clone's shutdown.
     fn fails_unmanaged(&self, first: ActionId, then: ActionId) -> bool {
         let (Some(first_resource), Some(then_resource)) = (self.act(first).resource, self.act(then).resource)
         else {

@@ -1,4 +1,4 @@
-//! Which changes of a cluster are worth trying.
+//! Selects the changes that `explain` tries on a copy of the CIB.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use crate::input::status::base_name;
 use crate::ledger::{Change, Ledger, Reason};
 use crate::model::{Cluster, NodeIndex, ResourceId, Role, Task, Variant};
 
-/// What may hold a resource whatever the host.
+/// Returns edits for the causes that can hold a resource back on every host.
 pub(super) fn general(cluster: &Cluster<'_>, parts: &[ResourceId]) -> Vec<Edit> {
     let mut edits = Vec::new();
     let properties = &cluster.properties;
@@ -37,7 +37,8 @@ pub(super) fn general(cluster: &Cluster<'_>, parts: &[ResourceId]) -> Vec<Edit> 
     edits
 }
 
-/// The members of a group stick together; other primitives stick alone.
+/// Returns the primitives whose stickiness keeps the parts on their host: all members for a part of a group, otherwise the part
+/// itself.
 pub(super) fn sticking(cluster: &Cluster<'_>, parts: &[ResourceId]) -> Vec<ResourceId> {
     let mut all = Vec::new();
     for part in parts {
@@ -50,7 +51,7 @@ pub(super) fn sticking(cluster: &Cluster<'_>, parts: &[ResourceId]) -> Vec<Resou
     all
 }
 
-/// What bans the parts from a host, as far as it can be taken away.
+/// Returns edits for the removable causes that ban the parts from a host.
 pub(super) fn hindrances(
     cluster: &Cluster<'_>,
     parts: &[ResourceId],
@@ -65,7 +66,7 @@ pub(super) fn hindrances(
     from_ledger(cluster, parts, &there, Some(host))
 }
 
-/// What the parts depend on, and is configured to be stopped.
+/// Returns edits that start the resources which the parts depend on and which are configured to be stopped.
 pub(super) fn stopped_primaries(cluster: &Cluster<'_>, parts: &[ResourceId], ledger: &Ledger) -> Vec<Edit> {
     let ids: BTreeSet<&str> = parts.iter().map(|part| cluster.rsc(*part).id.as_str()).collect();
     let mut firsts: BTreeSet<ResourceId> = BTreeSet::new();
@@ -95,7 +96,7 @@ pub(super) fn stopped_primaries(cluster: &Cluster<'_>, parts: &[ResourceId], led
     edits
 }
 
-/// The ids of a resource and of what contains it, outermost first.
+/// Returns the IDs of a resource and its parents, outermost first.
 fn chain(cluster: &Cluster<'_>, resource: ResourceId) -> Vec<String> {
     let mut chain = vec![resource];
     while let Some(parent) = chain.last().and_then(|last| cluster.rsc(*last).parent) {
@@ -104,13 +105,14 @@ fn chain(cluster: &Cluster<'_>, resource: ResourceId) -> Vec<String> {
     chain.iter().rev().map(|id| base_name(&cluster.rsc(*id).id).to_owned()).collect()
 }
 
-/// Whether a resource is DRBD. What is bound to it has no disk anywhere else.
+/// Whether a resource is or contains DRBD. A resource colocated with it has no disk on any other host.
 fn is_drbd(cluster: &Cluster<'_>, id: &str) -> bool {
     let mut family = cluster.by_id.get(id).into_iter().flat_map(|resource| cluster.family(*resource));
     family.any(|one| cluster.rsc(one).type_ == "drbd")
 }
 
-/// What the ledger says about the parts (on a host): each constraint and each failure once.
+/// Returns one edit for each constraint and each failure in the parts' score ledger. With `host`, failures and health on other
+/// hosts are skipped.
 pub(super) fn from_ledger(
     cluster: &Cluster<'_>,
     parts: &[ResourceId],
@@ -123,7 +125,7 @@ pub(super) fn from_ledger(
         let elsewhere = host.is_some_and(|host| entry.node != host);
         let remove = |kind| Edit::Remove { id: entry.source.clone(), kind };
         let edit = match &entry.reason {
-            // Without it an outdated copy would be promoted, and newer data lost.
+            // Never suggest removing this constraint: an outdated copy would be promoted, and newer data lost.
             _ if entry.source.starts_with(DRBD_FENCE) => continue,
             Reason::ColocatedWith { primary } if is_drbd(cluster, primary) => continue,
             Reason::Location => remove("location constraint"),
@@ -154,9 +156,9 @@ pub(super) fn from_ledger(
     edits
 }
 
-/// What the state of the hosts may be otherwise: those out of reach back, those in use lost.
+/// Returns edits of host states: unavailable hosts return, and the hosts assigned to the parts are lost.
 pub(super) fn from_hosts(cluster: &Cluster<'_>, parts: &[ResourceId], host: Option<&str>) -> Vec<Edit> {
-    /// So many hosts of each kind are tried.
+    /// Limit of hosts tried for each of the two kinds.
     const HOSTS_MAXIMUM: usize = 8;
     let mut back = Vec::new();
     for node in &cluster.nodes {

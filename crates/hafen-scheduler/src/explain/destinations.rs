@@ -1,4 +1,5 @@
-//! Where resources could be moved to: of one an answer for all hosts, of several for one host, each from one plan.
+//! Finds where resources could be moved: one resource to each host, or several resources to one host. Each answer needs only one
+//! plan.
 
 use hafen_cib::Cib;
 
@@ -11,16 +12,15 @@ use crate::score::INFINITY;
 /// A host, and whether a resource could be moved there.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Destination {
-    /// The host.
     pub host: String,
-    /// Whether all of the resource runs there now.
+    /// Whether all parts of the resource run on the host.
     pub runs_here: bool,
-    /// What keeps it from there however much somebody wishes it there; empty: nothing.
+    /// The causes that keep the resource off the host regardless of any preference; empty if it may move there.
     pub obstacles: Vec<String>,
 }
 
-/// Looks at all hosts, in the configuration's order. What earlier moves left should be taken out of the CIB before: a new one does that, too.
-/// What a move leads to, `preview` and `settle` tell of one host.
+/// Checks every host as a destination for a resource, in configuration order. Remove the constraints of earlier moves from the
+/// CIB first, as a new move does. Use `preview` and `settle` for the consequences of a move to one host.
 ///
 /// # Errors
 ///
@@ -60,8 +60,9 @@ pub fn destinations(cib: &Cib, now: u64, resource: &str) -> Result<Vec<Destinati
     Ok(found)
 }
 
-/// Of several resources that are to be on a host at once, why each does not get there, a sentence each; empty: it does. The CIB has what
-/// wishes them there: which of them fit, the cluster decides as it would then.
+/// Returns, for each of several resources that should move to a host together, the sentences that explain why it does not. An
+/// empty list means that it gets there. The CIB must already contain the move constraints, so that the scheduler decides which
+/// resources fit.
 ///
 /// # Errors
 ///

@@ -1,106 +1,71 @@
-//! Changes of a CIB that are tried out.
+//! Hypothetical changes that `explain` applies to a copy of the CIB.
 
 use hafen_cib::{Cib, NodeId};
 
 use crate::input::status::base_name;
 use crate::lose::{Gone, remote, without_host};
 
-/// What is added to a CIB has this at the start of its ids.
+/// ID prefix of the elements that an edit adds to the CIB.
 const PREFIX: &str = "hafen-explain";
 
-/// One change of a cluster.
+/// A hypothetical change of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Edit {
     /// A constraint is removed.
     Remove {
-        /// Its id.
         id: String,
-        /// What it is, in words.
+        /// The kind of constraint, for messages.
         kind: &'static str,
     },
-    /// Primitives stick to their place with less than this.
+    /// The stickiness of primitives is lowered to just below `bound`.
     StickinessUnder {
-        /// The primitives.
         primitives: Vec<String>,
-        /// The least value with which they would stay.
+        /// The lowest stickiness with which the primitives would stay.
         bound: i32,
     },
     /// A location constraint prefers a host.
-    Prefer {
-        /// The resource.
-        resource: String,
-        /// The host.
-        host: String,
-        /// With this score.
-        score: i32,
-    },
-    /// A meta attribute is set, on the resource and on what contains it.
+    Prefer { resource: String, host: String, score: i32 },
+    /// A meta attribute is set on a resource and its parents.
     Meta {
         /// The resources, outermost first.
         resources: Vec<String>,
-        /// The attribute.
         name: &'static str,
-        /// Its value.
         value: &'static str,
     },
     /// A cluster option is set.
-    Property {
-        /// Its name.
-        name: &'static str,
-        /// Its value.
-        value: &'static str,
-    },
+    Property { name: &'static str, value: &'static str },
     /// The cluster has quorum.
     Quorum,
-    /// A host is no longer in standby or maintenance.
+    /// A host leaves standby or maintenance.
     Clear {
-        /// The host.
         host: String,
-        /// The attribute.
+        /// The node attribute: `standby` or `maintenance`.
         name: &'static str,
     },
     /// A host is healthy.
-    Healthy {
-        /// The host.
-        host: String,
-    },
+    Healthy { host: String },
     /// A host is up and a member.
-    Online {
-        /// The host.
-        host: String,
-    },
-    /// A host is lost, and proven off.
-    Lost {
-        /// The host.
-        host: String,
-    },
-    /// What is recorded about failures of a resource on a host is cleaned up.
-    Cleanup {
-        /// The resource.
-        resource: String,
-        /// The host.
-        host: String,
-    },
+    Online { host: String },
+    /// A host is lost and fenced.
+    Lost { host: String },
+    /// A resource's failures on a host are cleaned up.
+    Cleanup { resource: String, host: String },
     /// A ticket is granted.
-    Grant {
-        /// The ticket.
-        ticket: String,
-    },
-    /// A host has more room.
+    Grant { ticket: String },
+    /// A host has more capacity.
     Room {
-        /// The host.
         host: String,
-        /// What of.
+        /// The utilization attribute.
         name: String,
-        /// How much in all.
+        /// The new total capacity.
         amount: i64,
     },
-    /// Several together.
+    /// Several edits together.
     All(Vec<Edit>),
 }
 
 impl Edit {
-    /// The condition in words, as in "would move to host3 if ...".
+    /// Formats the edit as the condition in "would move to host3 if ...".
     #[must_use]
     pub fn words(&self) -> String {
         match self {
@@ -139,7 +104,7 @@ impl Edit {
         }
     }
 
-    /// A copy of the CIB with the change. `None`: there is nothing to change.
+    /// Returns a copy of the CIB with the edit applied, or `None` if the object to change does not exist.
     #[must_use]
     pub fn apply(&self, cib: &Cib) -> Option<Cib> {
         if let Edit::Lost { host } = self {
@@ -213,7 +178,7 @@ impl Edit {
     }
 }
 
-/// Sets a value in the sets of an element, over whatever is there.
+/// Sets a value in an element's nvpair sets, overriding any existing value.
 fn set(cib: &mut Cib, owner: NodeId, set_name: &str, name: &str, value: &str) {
     let sets = cib.document().element(owner).children_named(set_name);
     let pairs = sets.flat_map(|set| set.children_named("nvpair").collect::<Vec<_>>());
@@ -269,7 +234,7 @@ fn online(cib: &mut Cib, host: &str) -> Option<()> {
             cib.document_mut().append_element(status, "node_state")
         }
     };
-    // A host that is leaving says so in an attribute; an empty transient set makes it a full member.
+    // A host that is shutting down has the `shutdown` attribute. Remove it, so that the host is a full member.
     forget(cib, host, |attribute| attribute == "shutdown")?;
     let document = cib.document_mut();
     let words = [("id", id.as_str()), ("uname", host), ("in_ccm", "true"), ("crmd", "online")];
@@ -279,7 +244,8 @@ fn online(cib: &mut Cib, host: &str) -> Option<()> {
     Some(())
 }
 
-/// As `crm_resource --cleanup` does: counts and failed results go, and what does not run there is looked at afresh.
+/// Simulates `crm_resource --cleanup`: removes fail counts and failed results. If the resource does not run on the host, removes
+/// its whole history, so that it is probed again.
 pub(crate) fn cleanup(cib: &mut Cib, resource: &str, host: &str) -> Option<()> {
     let base = base_name(resource);
     forget(cib, host, |attribute| {

@@ -26,51 +26,51 @@ pub(crate) use edit::cleanup;
 pub use variations::{Counterfactual, RUNS_MAXIMUM};
 pub use words::names;
 
-/// How the id of the constraint begins that DRBD's `crm-fence-peer` sets against an outdated copy.
+/// ID prefix of the constraint with which DRBD's `crm-fence-peer` keeps an outdated copy from being promoted.
 const DRBD_FENCE: &str = "drbd-fence-by-handler";
 
-/// How many primitives (members, instances) one explanation tells about.
+/// Limit of primitives (members, instances) in one explanation.
 pub const PARTS_MAXIMUM: usize = 64;
 
-/// Why a resource is where it is.
+/// The explanation of the scheduler's decision about a resource.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Explanation {
-    /// What was asked about.
+    /// The requested resource.
     pub resource: String,
-    /// The host that was asked about, as the CIB spells it.
+    /// The requested host, spelled as in the CIB.
     pub host: Option<String>,
-    /// What holds for the whole cluster and matters here.
+    /// Cluster-wide conditions that affect the resource.
     pub notes: Vec<String>,
-    /// The resource itself, the members of the group, the instances of the clone.
+    /// The primitive itself, the members of a group, or the instances of a clone.
     pub parts: Vec<Part>,
-    /// How many further parts there are (more than [`PARTS_MAXIMUM`]).
+    /// Number of parts omitted because of [`PARTS_MAXIMUM`].
     pub parts_omitted: usize,
-    /// What would change the decision; each was tried out.
+    /// The changes that would alter the decision. Each was simulated.
     pub counterfactuals: Vec<Counterfactual>,
-    /// How often the scheduler was run to find that.
+    /// Number of scheduler runs used to find the counterfactuals.
     pub runs: usize,
-    /// Whether everything that came to mind was tried, within [`RUNS_MAXIMUM`].
+    /// Whether all candidate changes were tried within [`RUNS_MAXIMUM`].
     pub complete: bool,
 }
 
-/// Why one primitive is where it is.
+/// The explanation for one primitive.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Part {
-    /// Its id, with the instance's number where it is one.
+    /// The primitive's ID, including the instance number for a clone instance.
     pub resource: String,
-    /// Where it runs now.
+    /// The hosts on which the primitive is active.
     pub running_on: Vec<String>,
-    /// Its role now.
+    /// The current role.
     pub role: &'static str,
-    /// Where it is to run.
+    /// The assigned host; `None` if the primitive will not be active.
     pub planned_on: Option<String>,
-    /// The role that it is to have.
+    /// The next role.
     pub planned_role: &'static str,
     /// The answer in one sentence.
     pub headline: String,
-    /// What else there is to say, a sentence each.
+    /// Further details, one sentence each.
     pub because: Vec<String>,
-    /// Host by host, the best first.
+    /// The scores on each host, best first.
     pub hosts: Vec<Standing>,
 }
 
@@ -94,57 +94,51 @@ impl Part {
     }
 }
 
-/// How a primitive stands on a host.
+/// A primitive's score and state on one host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Standing {
-    /// The host.
     pub host: String,
-    /// Whether it runs there now.
+    /// Whether the primitive is active on the host.
     pub runs_here: bool,
-    /// Whether it is to run there.
+    /// Whether the plan has the primitive run on the host.
     pub chosen: bool,
-    /// Why the host can run nothing now, if so.
+    /// The reason why the host cannot run resources; `None` if it can.
     pub unavailable: Option<&'static str>,
-    /// Its score there; `None`: in an opt-in cluster nothing allows it there.
+    /// The score; `None` if no constraint allows the host in an opt-in cluster.
     pub score: Option<i32>,
-    /// What the score is made of, in order.
+    /// The steps that make up the score, in order.
     pub contributions: Vec<Contribution>,
-    /// How much it should be promoted there, for an instance of a promotable clone.
+    /// The promotion score, for an instance of a promotable clone.
     pub promotion: Option<i32>,
-    /// What that is made of, in order.
+    /// The steps that make up the promotion score, in order.
     pub promotion_contributions: Vec<Contribution>,
 }
 
-/// One step of a score.
+/// One step in the calculation of a score.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Contribution {
-    /// What happened to the score.
     pub change: Change,
-    /// The score after it.
+    /// The score after this step.
     pub after: i32,
     /// The id of the constraint, or the name of the property or attribute; empty where there is none.
     pub source: String,
     /// The rule of the constraint, where it has one.
     pub rule: Option<String>,
-    /// Why, in words.
+    /// The cause, as text for the user.
     pub reason: String,
 }
 
-/// What was asked about does not exist.
+/// The error for a requested resource or host that does not exist.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unknown {
-    /// No resource of that name.
     Resource {
-        /// What was asked for.
         name: String,
-        /// The existing name most like it.
+        /// The most similar existing name, if one is close.
         nearest: Option<String>,
     },
-    /// No host of that name.
     Host {
-        /// What was asked for.
         name: String,
-        /// The existing name most like it.
+        /// The most similar existing name, if one is close.
         nearest: Option<String>,
     },
 }
@@ -165,7 +159,8 @@ impl std::fmt::Display for Unknown {
 
 impl std::error::Error for Unknown {}
 
-/// Explains the decision about a resource, and where a host is given, why that one or why not. `now` is in seconds since 1970.
+/// Explains the decision about a resource. With `host`, also explains why that host was or was not chosen. `now` is in seconds
+/// since 1970.
 ///
 /// # Errors
 ///
@@ -175,7 +170,7 @@ pub fn explain(cib: &Cib, now: u64, resource: &str, host: Option<&str>) -> Resul
     let (corrections, cib) = (corrections::read(cib), &*corrections::applied(cib, seconds));
     let options = Options { explain: true, ..Options::default() };
     let (cluster, (roles, unconnected)) = run::decide_with(cib, seconds, options, |cluster| {
-        // Planning changes the roles.
+        // Save the roles first, because planning changes them.
         let roles: Vec<_> = cluster.resource_ids().map(|id| cluster.shown_role(id)).collect();
         (roles, cluster.unconnected_remotes())
     });
@@ -209,7 +204,7 @@ pub fn explain(cib: &Cib, now: u64, resource: &str, host: Option<&str>) -> Resul
         explanation.parts.push(part);
     }
     if parts.iter().any(|part| cluster.rsc(*part).left_alone) {
-        // Whatever would have it start on a host may start it a second time.
+        // Suggest no changes: any that starts the resource on a host could start it a second time.
         explanation.complete = true;
         return Ok(explanation);
     }
@@ -231,7 +226,7 @@ fn unknown_host(cluster: &Cluster<'_>, name: &str) -> Unknown {
 }
 
 impl Cluster<'_> {
-    /// The primitives that a name stands for: itself, the members, the instances.
+    /// Returns the primitives that a name refers to: the primitive itself, a group's members, or a clone's instances.
     pub(crate) fn parts_of(&self, name: &str) -> Vec<ResourceId> {
         let exact: Vec<ResourceId> = self.resource_ids().filter(|id| self.rsc(*id).id == name).collect();
         let alike = || self.resource_ids().filter(|id| base_name(&self.rsc(*id).id) == name).collect();

@@ -1,6 +1,6 @@
-//! What somebody may have meant.
+//! Suggestions for mistyped names.
 
-/// The name that differs least from what was typed, unless all differ much.
+/// Returns the name closest to `typed`, or `None` if none is close.
 pub(super) fn nearest<'n>(typed: &str, names: impl Iterator<Item = &'n str>) -> Option<String> {
     let bound = (typed.chars().count() / 3).max(2);
     let measured = names.map(|name| (distance(typed, name), name));
@@ -8,9 +8,9 @@ pub(super) fn nearest<'n>(typed: &str, names: impl Iterator<Item = &'n str>) -> 
     (least <= bound).then(|| name.to_owned())
 }
 
-/// How many letters have to be added, removed or changed.
+/// Returns the Levenshtein distance, ignoring case.
 fn distance(left: &str, right: &str) -> usize {
-    /// Names are not looked at any further.
+    /// Limit of characters compared in each name.
     const LETTERS_MAXIMUM: usize = 128;
     let right: Vec<char> = right.chars().flat_map(char::to_lowercase).take(LETTERS_MAXIMUM).collect();
     let mut row: Vec<usize> = (0..=right.len()).collect();

@@ -1,9 +1,9 @@
-//! Words for the remote nodes and guest nodes that have joined.
+//! Explanation texts for remote nodes and guest nodes that have joined.
 
 use crate::model::{Cluster, NodeIndex, ResourceId};
 
 impl Cluster<'_> {
-    /// Why such a node can run nothing now, if so.
+    /// Returns the reason why a remote or guest node cannot run resources, or `None` if it can.
     pub(crate) fn remote_unavailable(&self, node: NodeIndex) -> Option<&'static str> {
         let known = self.node(node);
         let words = |remote, guest| Some(if known.guest { guest } else { remote });
@@ -28,7 +28,8 @@ impl Cluster<'_> {
         }
     }
 
-    /// The remote nodes that no host is connected to. Ask before planning: a plan takes those for online that it connects to.
+    /// Returns the managed remote nodes that no host is connected to. Call this before planning, because a plan treats the nodes
+    /// that it connects to as online.
     pub(super) fn unconnected_remotes(&self) -> Vec<NodeIndex> {
         let is_it = |node: &NodeIndex| {
             let known = self.node(*node);
@@ -37,7 +38,7 @@ impl Cluster<'_> {
         self.node_indices().filter(is_it).collect()
     }
 
-    /// What such a node means for these resources.
+    /// Returns a note on how an unconnected remote node affects these resources.
     pub(super) fn unconnected_note(&self, node: NodeIndex, parts: &[ResourceId]) -> Option<String> {
         let known = self.node(node);
         let name = &known.uname;

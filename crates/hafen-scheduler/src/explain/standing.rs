@@ -1,4 +1,4 @@
-//! A primitive's scores, host by host, out of the ledger.
+//! Derives a primitive's scores on each host from the ledger.
 
 use std::collections::BTreeSet;
 
@@ -10,21 +10,21 @@ use crate::model::{Cluster, NodeIndex, ResourceId, Role};
 use crate::results::{execution_status, exit_status};
 use crate::score::{self, INFINITY};
 
-/// An operation that failed, as it is on record.
+/// A failed operation from the history.
 pub(crate) struct FailureOnRecord<'a> {
     /// `start`, `monitor`, ….
     pub(crate) task: &'a str,
-    /// What the agent answered, or what became of it.
+    /// The agent's exit status or the execution status, with the exit reason, as text.
     pub(crate) how: String,
 }
 
-/// Whether a score changed because something failed.
+/// Whether a score changed because of a failure.
 fn is_failure(reason: &Reason) -> bool {
     matches!(reason, Reason::FailureThreshold | Reason::FailedOperation | Reason::FailedStop)
 }
 
 impl<'a> Cluster<'a> {
-    /// The operation of a resource that failed on a host last.
+    /// Returns the last failed operation of a resource on a host.
     pub(crate) fn failure_on_record(
         &self,
         resource: ResourceId,
@@ -36,7 +36,7 @@ impl<'a> Cluster<'a> {
         let (_, operation) = failures.find(|(_, operation)| is_its(operation))?;
         let number = |name: &str| operation.attribute(name).and_then(|value| value.parse().ok()).unwrap_or(0);
         let how = match (number("op-status"), number("rc-code")) {
-            // Done, or an error of some kind: which one, the agent's exit status says.
+            // The operation completed, or ended with an error that the agent's exit status identifies.
             (0 | 4..=7, rc @ 1..) => format!("the agent says '{}'", exit_status(rc)),
             (status, _) => format!("'{}'", execution_status(status)),
         };
@@ -50,7 +50,7 @@ impl<'a> Cluster<'a> {
 }
 
 impl Cluster<'_> {
-    /// Where a resource, or all that is in it, is to run.
+    /// Returns the hosts to which a resource or its parts are assigned.
     pub(super) fn planned_hosts(&self, resource: ResourceId) -> Vec<String> {
         let nodes = self.assigned_nodes(resource);
         nodes.into_iter().map(|node| self.node(node).uname.clone()).collect()
@@ -61,7 +61,7 @@ impl Cluster<'_> {
         (!hosts.is_empty()).then(|| words::list(&hosts))
     }
 
-    /// The best host first; those that can run nothing, or where nothing allows it, last.
+    /// Returns a primitive's scores on all hosts, best first. Hosts that are unavailable or not allowed come last.
     pub(super) fn standings(&self, resource: ResourceId, ledger: &Ledger) -> Vec<Standing> {
         let known = self.rsc(resource);
         let counted = ledger.decision(&known.id).map_or(ledger.entries.len(), |decision| decision.entries);
@@ -69,7 +69,7 @@ impl Cluster<'_> {
             .iter()
             .filter(|entry| entry.resource == known.id)
             .collect();
-        // Promotion is decided after all places are.
+        // Promotion is decided after placement, so its entries may follow the recorded decision.
         let promotion: Vec<&Entry> = ledger
             .entries
             .iter()
@@ -127,7 +127,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// Why a score changed, with the figures behind it; `ban`: as the rest of "it may not run there: ...".
+    /// Describes why a score changed, with the numbers behind it. With `ban`, the text completes "it may not run there: ...".
     fn told(&self, resource: ResourceId, node: NodeIndex, entry: &Entry, ban: bool) -> String {
         let figures = match entry.reason {
             _ if ban && is_failure(&entry.reason) => self
@@ -145,7 +145,7 @@ impl Cluster<'_> {
         })
     }
 
-    /// A colocation with one role of a clone, or against a resource. Where the primary runs does not say what those do.
+    /// Describes a colocation with one role of a clone, or an anti-colocation. The primary's host alone does not explain those.
     fn bond_in_words(&self, entry: &Entry, primary: &str) -> Option<String> {
         let bond = self
             .colocations
@@ -194,7 +194,7 @@ impl Cluster<'_> {
         })
     }
 
-    /// What failed, as the rest of "it may not run there: ...".
+    /// Describes a failure, as the rest of "it may not run there: ...".
     fn failure_in_words(
         &self,
         resource: ResourceId,
@@ -213,7 +213,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// The failure that keeps a primitive from a host where nothing else does.
+    /// Returns the failure that bans a primitive from an available host.
     pub(super) fn banned_by_failure(
         &self,
         resource: ResourceId,
@@ -226,7 +226,8 @@ impl Cluster<'_> {
         self.failure_on_record(resource, node)
     }
 
-    /// Nothing where it is another part of the same clone that failed.
+    /// Describes the fail count and `migration-threshold`. Returns `None` if the count is below the threshold, as when another
+    /// part of the same clone failed.
     fn failures_in_figures(&self, resource: ResourceId, node: NodeIndex) -> Option<String> {
         let count = self.recorded_failures(resource, node).count;
         let threshold = self.rsc(resource).migration_threshold;
@@ -235,7 +236,8 @@ impl Cluster<'_> {
             .then(|| format!("its failure count there is {failures}, and its migration-threshold {allowed}"))
     }
 
-    /// Nothing where it would fit alone, but not with what has to run with it.
+    /// Describes the missing capacity. Returns `None` if the resource would fit alone, but not with the resources colocated with
+    /// it.
     fn lack_in_figures(&self, resource: ResourceId, node: NodeIndex) -> Option<String> {
         let capacity = &self.node(node).usage.utilization;
         let left =
@@ -247,14 +249,14 @@ impl Cluster<'_> {
         (!lacking.is_empty()).then(|| format!("it needs {} (utilization)", lacking.join("; ")))
     }
 
-    /// What keeps a primitive from a host, in words: the host's state, else what bans it, else what outweighs.
+    /// Describes what keeps a primitive off a host: the host's state, otherwise the bans, otherwise the negative scores.
     pub(super) fn obstacles(
         &self,
         resource: ResourceId,
         standing: &Standing,
         ledger: &Ledger,
     ) -> Vec<String> {
-        /// So many causes are given for a host.
+        /// Limit of causes listed for a host.
         const CAUSES_MAXIMUM: usize = 3;
         if let Some(why) = standing.unavailable {
             return vec![why.to_owned()];

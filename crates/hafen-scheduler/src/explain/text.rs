@@ -1,18 +1,18 @@
-//! An explanation for people, within 80 columns.
+//! Formats an explanation as text, within 80 columns.
 
 use super::{Contribution, Counterfactual, Explanation, Part, Standing};
 use crate::ledger::Change;
 use crate::score;
 
-/// The width of a terminal that every text fits into.
+/// The terminal width to which text is wrapped.
 const COLUMNS: usize = 80;
-/// So many hosts are shown of each part; the rest is counted.
+/// Limit of hosts shown for each part. The rest are only counted.
 const HOSTS_MAXIMUM: usize = 8;
-/// With more parts than this, scores are shown only for a host that was asked about.
+/// With more parts than this, scores are shown only if a host was requested.
 const PARTS_WITH_SCORES_MAXIMUM: usize = 6;
 
 impl Explanation {
-    /// Sentences first, then the scores, then what would change them.
+    /// Formats the whole explanation: the decision, the changes that would alter it, then the scores.
     #[must_use]
     pub fn to_text(&self) -> String {
         let mut text = String::new();
@@ -42,7 +42,7 @@ impl Explanation {
         text + &self.scores_to_text()
     }
 
-    /// The scores alone, each part's below a title.
+    /// Formats only the scores, with a title for each part.
     #[must_use]
     pub fn scores_to_text(&self) -> String {
         match self.host.is_some() || self.parts.len() <= PARTS_WITH_SCORES_MAXIMUM {
@@ -98,7 +98,7 @@ fn line(contribution: &Contribution) -> String {
     wrapped(&format!("      {change:>10}  "), &contribution.reason)
 }
 
-/// A text after a head, broken between words; further lines are indented by the length of the head.
+/// Word-wraps `text` after `head`. Further lines are indented by the length of `head`.
 fn wrapped(head: &str, text: &str) -> String {
     let margin = head.chars().count();
     let mut out = head.to_owned();

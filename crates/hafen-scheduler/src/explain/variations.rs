@@ -1,4 +1,4 @@
-//! What would change the decision, found by scheduling variations of the CIB.
+//! Finds the changes that would alter the decision, by running the scheduler on variations of the CIB.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,25 +13,24 @@ use crate::model::{Cluster, NodeIndex, ResourceId, Role, Task, Variant};
 use crate::run::{self, Options};
 use crate::score::INFINITY;
 
-/// How often the scheduler is run for one explanation, at most.
+/// Limit of scheduler runs for one explanation.
 pub const RUNS_MAXIMUM: usize = 64;
 
-/// What would happen under another condition.
+/// A hypothetical change and its outcome.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Counterfactual {
-    /// The condition.
     pub edit: Edit,
-    /// It in words.
+    /// The edit as text.
     pub condition: String,
-    /// What would happen, in words.
+    /// The outcome for the requested resource, as text.
     pub outcome: String,
-    /// What would happen to others that were not asked about, in words; empty where nothing would.
+    /// The outcome for other resources, as text; empty if they are unaffected.
     pub side_effects: String,
-    /// Where what was asked about would run then.
+    /// The hosts on which the requested resource would run.
     pub hosts: Vec<String>,
 }
 
-/// What was found.
+/// The result of the search.
 #[derive(Default)]
 pub(super) struct Found {
     pub(super) counterfactuals: Vec<Counterfactual>,
@@ -46,7 +45,7 @@ struct Place {
     waits: bool,
 }
 
-/// Where everything of interest is to run; interchangeable instances are one.
+/// The planned hosts of primitives, by name. Instances of an anonymous clone share one entry.
 type Places = BTreeMap<String, Vec<Place>>;
 
 impl Cluster<'_> {
@@ -75,16 +74,16 @@ impl Cluster<'_> {
     }
 }
 
-/// Where everything would be under another condition.
+/// The placement that results from an edit.
 #[derive(Clone, Debug)]
 struct Fate {
-    /// What was asked about.
+    /// The placement of the requested resources.
     places: Places,
-    /// What was not asked about, as far as it would be elsewhere.
+    /// The placement of other resources, if it differs from the current plan.
     others: Places,
 }
 
-/// So many side effects are told one by one.
+/// Limit of side effects that are listed individually.
 const SIDE_EFFECTS_TOLD: usize = 3;
 
 struct Search<'s> {
@@ -92,7 +91,7 @@ struct Search<'s> {
     now: Seconds,
     names: BTreeSet<String>,
     base: Places,
-    /// Where everything else is to run.
+    /// The placement of all other resources in the current plan.
     others: Places,
     running: BTreeMap<String, BTreeSet<String>>,
     tried: BTreeMap<Edit, Option<Fate>>,
@@ -101,7 +100,7 @@ struct Search<'s> {
 }
 
 impl Search<'_> {
-    /// Where everything would be; nothing when there is nothing to change, or no run left.
+    /// Returns the placement after an edit. Returns `None` if the edit does not apply, or if no scheduler runs are left.
     fn fate(&mut self, edit: &Edit) -> Option<Fate> {
         if let Some(known) = self.tried.get(edit) {
             return known.clone();
@@ -127,18 +126,19 @@ impl Search<'_> {
         self.fate(edit).map(|fate| fate.places)
     }
 
-    /// Whether an edit changes what is of interest: where a host is asked about, what comes to run there.
+    /// Whether an edit changes the placement of the requested resources. If they are not on the requested host, only getting
+    /// there counts.
     fn changes(&mut self, edit: &Edit) -> bool {
         let Some(places) = self.places(edit) else { return false };
         match &self.host {
             Some(host) if !is_there(&self.base, host) => is_there(&places, host),
-            // To wait elsewhere is no change that anybody would ask about.
+            // Waiting on another host instead is not a useful change.
             _ if all_wait(&self.base) && all_wait(&places) => false,
             _ => places != self.base && !self.goes_on_without(edit, &places),
         }
     }
 
-    /// Whether a host is lost, and its instances with it, and nothing takes their place.
+    /// Whether the edit loses a host, and the only effect is that its clone instances are gone and not replaced.
     fn goes_on_without(&self, edit: &Edit, places: &Places) -> bool {
         let Edit::Lost { host } = edit else { return false };
         self.base.iter().all(|(name, before)| {
@@ -155,7 +155,7 @@ impl Search<'_> {
             let counterfactual = Counterfactual {
                 condition: edit.words(),
                 outcome: self.outcome(&places).0,
-                // That a lost host's resources go elsewhere goes without saying.
+                // Omit the obvious side effect that a lost host's resources move.
                 side_effects: match edit {
                     Edit::Lost { .. } => String::new(),
                     _ => self.side_effects(&others),
@@ -170,8 +170,8 @@ impl Search<'_> {
         counts
     }
 
-    /// The least value at which an edit has an effect, if it has one at the greatest. Effects are taken to grow with the
-    /// value. `guess` is where the scores say that it should be.
+    /// Finds the smallest value at which an edit has an effect, by binary search. Returns `None` if even `greatest` has none. The
+    /// effect is assumed to be monotonic in the value. `guess` is the value that the scores predict.
     fn least(&mut self, edit: &dyn Fn(i64) -> Edit, smallest: i64, greatest: i64, guess: i64) -> Option<i64> {
         if !self.changes(&edit(greatest)) {
             return None;
@@ -189,7 +189,7 @@ impl Search<'_> {
         (with - without <= 1).then_some(with)
     }
 
-    /// How places differ from those that are planned, and how many do.
+    /// Describes how a placement differs from the current plan, and counts the resources that differ.
     fn outcome(&self, places: &Places) -> (String, usize) {
         let mut sentences: Vec<(String, Vec<String>)> = Vec::new();
         for (name, then) in places {
@@ -214,7 +214,7 @@ impl Search<'_> {
         let moved = |(name, then): &(&String, &Vec<Place>)| {
             let before = hosts(self.others.get(*name).map_or(&[], Vec::as_slice));
             let runs = self.running.get(*name).is_some_and(|running| !running.is_empty());
-            // What only waits, or no longer does, is where it was; what only starts elsewhere is no loss.
+            // Ignore a resource that only starts or stops waiting, and an inactive one that merely starts on another host.
             before != hosts(then) && (runs || before.is_empty() || then.is_empty())
         };
         let moved: Vec<(&String, &Vec<Place>)> = others.iter().filter(moved).collect();
@@ -287,7 +287,7 @@ impl Search<'_> {
     }
 }
 
-/// Leaves the places of these names, and gives those of the others.
+/// Keeps the entries for `names` in `places`, and returns the others.
 fn split_off(places: &mut Places, names: &BTreeSet<String>) -> Places {
     let all = std::mem::take(places);
     let (asked, others) = all.into_iter().partition(|(name, _)| names.contains(name));
@@ -306,7 +306,7 @@ fn all_wait(places: &Places) -> bool {
     places.values().any(|places| !places.is_empty()) && places.values().flatten().all(|place| place.waits)
 }
 
-/// Looks for what would change where the parts run.
+/// Searches for changes that would alter where the parts run.
 pub(super) fn search(
     cib: &Cib,
     now: Seconds,
@@ -323,7 +323,7 @@ pub(super) fn search(
     }
     let mut base = cluster.places();
     let mut others = split_off(&mut base, &names);
-    // Where a fence device is monitored from is of no interest.
+    // Ignore fence devices: the host that monitors one does not matter.
     for device in cluster.resource_ids().filter(|resource| cluster.rsc(*resource).class == "stonith") {
         others.remove(&cluster.shared_name(device));
     }
@@ -390,7 +390,7 @@ fn try_stickiness(search: &mut Search<'_>, cluster: &Cluster<'_>, parts: &[Resou
     }
 }
 
-/// What has to change together for it to run on the host: as little as does.
+/// Finds a minimal combination of edits with which the resource runs on the host.
 fn try_together(search: &mut Search<'_>, mut needed: Vec<Edit>, resource: &str, host: &str) {
     let prefer = |score: i64| Edit::Prefer {
         resource: resource.to_owned(),
@@ -418,7 +418,7 @@ fn try_together(search: &mut Search<'_>, mut needed: Vec<Edit>, resource: &str, 
     }
 }
 
-/// Where nothing was placed for want of room: how much would do.
+/// Finds the capacity that a host would need for a part that does not fit.
 fn try_room(search: &mut Search<'_>, cluster: &Cluster<'_>, parts: &[ResourceId]) {
     if cluster.properties.placement == crate::model::Placement::Default {
         return;
@@ -448,7 +448,7 @@ fn try_room(search: &mut Search<'_>, cluster: &Cluster<'_>, parts: &[ResourceId]
     }
 }
 
-/// How much a location constraint would have to prefer the host.
+/// Finds the score that a location constraint would need to bring the parts to the host.
 fn try_preference(
     search: &mut Search<'_>,
     cluster: &Cluster<'_>,
@@ -459,7 +459,7 @@ fn try_preference(
     if is_there(&search.base, host) {
         return;
     }
-    // The first member draws the others.
+    // In a group, the other members follow the first.
     let first = sticking(cluster, parts).first().copied().unwrap_or(parts[0]);
     let known = cluster.rsc(first);
     let top = cluster.rsc(cluster.top_of(parts[0])).id.clone();

@@ -1,4 +1,4 @@
-//! The answer in a sentence: what a primitive does, what it is to do, and why it does not.
+//! The headline of an explanation and its reasons: a primitive's current state, its planned state, and what blocks it.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -12,13 +12,13 @@ use crate::model::{ActionId, Cluster, NoQuorumPolicy, NodeIndex, ResourceId, Rol
 use crate::order::relation::UNRUNNABLE_FIRST_BLOCKS;
 use crate::score::INFINITY;
 
-/// So many actions are looked at to find what another waits for.
+/// Limit of actions visited to find what an action waits for.
 const LOOKED_AT_MAXIMUM: usize = 500;
-/// So many of them are named.
+/// Limit of awaited actions that are named.
 const WAITS_NAMED_MAXIMUM: usize = 4;
 
 impl Cluster<'_> {
-    /// What concerns everything.
+    /// Returns the notes on cluster-wide conditions.
     pub(super) fn notes(&self) -> Vec<String> {
         let mut notes = Vec::new();
         if self.hold_still {
@@ -103,7 +103,7 @@ impl Cluster<'_> {
         })
     }
 
-    /// The required (or impossible) action of a task, on a node if one is given.
+    /// Returns a resource's required action for a task, runnable or not, on `node` if one is given. Pseudo-actions are skipped.
     fn step(&self, resource: ResourceId, task: Task, node: Option<NodeIndex>) -> Option<ActionId> {
         self.rsc(resource).actions.iter().copied().find(|action| {
             let known = self.act(*action);
@@ -342,7 +342,7 @@ impl Cluster<'_> {
         (format!("{id} runs on {from}, and moves to {host}: it is stopped, and started there."), waits)
     }
 
-    /// The action of another resource that has turned a live migration into a stop and a start.
+    /// Names the action of another resource that turned a live migration into a stop and a start.
     fn why_not_live(&self, resource: ResourceId) -> Option<String> {
         self.rsc(resource).actions.iter().find_map(|action| match self.act(*action).reason {
             Some(Reason::Because(Flag::Migratable, other)) => {
@@ -352,7 +352,7 @@ impl Cluster<'_> {
         })
     }
 
-    /// Why an instance stays unpromoted, if all of its clone do.
+    /// Explains why an instance stays unpromoted, if no instance of its clone is promoted.
     fn why_none_is_promoted(&self, resource: ResourceId, here: &Standing) -> Option<Vec<String>> {
         let family = self.family(self.clone_of(resource)?);
         if family.iter().any(|one| self.rsc(*one).placing.next_role == Role::Promoted)
@@ -377,7 +377,7 @@ impl Cluster<'_> {
         Some(because)
     }
 
-    /// Why an action is not possible: down to what is at the bottom of it.
+    /// Explains why an action is unrunnable, by following the blocking actions to the root cause.
     fn why_impossible(&self, action: ActionId) -> Vec<String> {
         let mut sentences: Vec<String> = Vec::new();
         let mut seen = BTreeSet::new();
@@ -422,7 +422,7 @@ impl Cluster<'_> {
         sentences
     }
 
-    /// The order constraint that relates the resources of two actions, or what contains them.
+    /// Returns the ID of the order constraint between the resources of two actions, or between their parents.
     fn order_constraint(&self, first: ActionId, then: ActionId) -> Option<String> {
         let names = |action: ActionId| {
             let chain = std::iter::successors(self.act(action).resource, |id| self.rsc(*id).parent);
@@ -453,7 +453,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// What has to be done before an action that is possible: what is nearest to it.
+    /// Describes the nearest fencings and actions of other resources that a runnable action waits for.
     fn what_comes_before(&self, action: ActionId) -> Vec<String> {
         let own = self.act(action).resource;
         let mut seen = BTreeSet::from([action]);

@@ -1,12 +1,11 @@
-//! Causes in words.
+//! The texts for the causes of score changes, and helpers for building sentences.
 
 use crate::ledger::{Entry, Reason};
 use crate::model::Role;
 
-/// So many names are given in one sentence.
+/// Limit of names listed in one sentence.
 const NAMES_MAXIMUM: usize = 10;
 
-/// A role's name.
 pub(super) fn role(role: Role) -> &'static str {
     match role {
         Role::Unknown => "Unknown",
@@ -17,7 +16,7 @@ pub(super) fn role(role: Role) -> &'static str {
     }
 }
 
-/// Why a score changed. `placed` says where another resource is to run.
+/// Describes why a score changed. `placed` returns the planned hosts of another resource.
 pub(super) fn reason(entry: &Entry, placed: &dyn Fn(&str) -> Option<String>) -> String {
     let source = entry.source.as_str();
     let away = matches!(entry.change, crate::ledger::Change::Add(amount) if amount < 0);
@@ -75,7 +74,7 @@ pub(super) fn reason(entry: &Entry, placed: &dyn Fn(&str) -> Option<String>) -> 
     }
 }
 
-/// Why an entry that bans a resource does so, as the rest of "it may not run there: ...".
+/// Describes why a ledger entry bans a resource, as the rest of "it may not run there: ...".
 pub(super) fn ban(entry: &Entry, placed: &dyn Fn(&str) -> Option<String>) -> String {
     match &entry.reason {
         Reason::ColocatedWith { primary } => {
@@ -96,7 +95,7 @@ pub(super) fn ban(entry: &Entry, placed: &dyn Fn(&str) -> Option<String>) -> Str
     }
 }
 
-/// Names in a row: "a, b and c".
+/// Joins names as "a, b and c".
 pub(crate) fn list(names: &[String]) -> String {
     match names {
         [] => String::new(),
@@ -105,7 +104,7 @@ pub(crate) fn list(names: &[String]) -> String {
     }
 }
 
-/// Names in a row, as many as fit a sentence.
+/// Joins names as "a, b and c". Names beyond `NAMES_MAXIMUM` are only counted.
 pub fn names(names: &[String]) -> String {
     let more = names.len().saturating_sub(NAMES_MAXIMUM);
     let mut shown: Vec<String> = names.iter().take(NAMES_MAXIMUM).cloned().collect();
@@ -115,7 +114,7 @@ pub fn names(names: &[String]) -> String {
     list(&shown)
 }
 
-/// A text that begins with a capital letter.
+/// Capitalizes the first letter.
 pub(super) fn sentence(text: &str) -> String {
     let mut letters = text.chars();
     letters.next().map_or(String::new(), |first| first.to_uppercase().chain(letters).collect())

@@ -1,6 +1,6 @@
 use super::*;
 
-/// Three hosts; of `running` each resource runs on the host after its name.
+/// Builds a CIB with three hosts. `running` lists the active resources as (resource, host).
 pub(crate) fn cluster(resources: &str, constraints: &str, properties: &str, running: &[(&str, &str)]) -> Cib {
     let mut states = String::new();
     for (id, host) in [("1", "host1"), ("2", "host2"), ("3", "host3")] {

@@ -1,4 +1,4 @@
-//! A resource before anything is known of it.
+//! Default values of a resource, before its configuration and history are read.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use super::nvpairs::Values;
 use crate::model::{Facts, Recovery, Requires, Role, Variant};
 use crate::score;
 
-/// A resource with nothing decided yet.
+/// Returns a stopped, managed resource with default settings.
 pub(crate) fn blank(id: String, element: Element<'_>, variant: Variant) -> Facts<'_> {
     Facts {
         history_id: id.clone(),

@@ -1,5 +1,5 @@
-//! What a bundle implies: for each replica a container, its address, and the connection to the node inside. What runs inside
-//! of the containers is a clone.
+//! Expands a bundle into its implied resources. Each replica has a container and, if configured, an IP address and a connection
+//! to the node inside. The primitive in the containers becomes a clone.
 
 mod parameters;
 
@@ -15,9 +15,9 @@ pub use parameters::{REMOTE_DAEMON, REMOTE_KEY};
 
 /// The agents that run a bundle's containers.
 pub(crate) const CONTAINER_AGENTS: [&str; 3] = ["docker", "podman", "rkt"];
-/// More replicas than this of one bundle are not made.
+/// Limit of replicas per bundle. Further ones are not created.
 const REPLICA_LIMIT: u32 = 1_000;
-/// The address of a connection that stands for the host of its container.
+/// Placeholder in a connection's `addr` for the name of the host that runs its container.
 const HOST_ADDRESS: &str = "#uname";
 
 fn positive(element: Element<'_>, name: &str) -> Option<u32> {
@@ -28,12 +28,11 @@ fn promoted_count(container: Element<'_>) -> Option<u32> {
     positive(container, "promoted-max").or_else(|| positive(container, "masters"))
 }
 
-/// How many replicas a bundle has.
 fn replica_count(container: Element<'_>) -> u32 {
     positive(container, "replicas").or_else(|| promoted_count(container)).unwrap_or(1).min(REPLICA_LIMIT)
 }
 
-/// The element of a bundle that says which kind of container it is.
+/// Returns the bundle's `docker`, `podman` or `rkt` element.
 pub fn container_of(bundle: Element<'_>) -> Option<Element<'_>> {
     bundle.children().find(|child| CONTAINER_AGENTS.contains(&child.name()))
 }
@@ -65,7 +64,7 @@ impl<'a> Cluster<'a> {
         Some(bundle)
     }
 
-    /// The clone of what runs inside.
+    /// Adds the clone of the primitive that runs in the containers.
     fn add_bundled_clone(&mut self, bundle: ResourceId, layout: &Layout<'a>) -> ResourceId {
         let promoted = promoted_count(layout.container);
         let id = format!("{}-{}", layout.id, if promoted.is_some() { "master" } else { "clone" });
@@ -85,7 +84,7 @@ impl<'a> Cluster<'a> {
         let clone = self.add_resource(clone);
         self.unpack_instances(clone, layout.element);
         self.set_next_role(clone, self.target_role(clone).unwrap_or(Role::Unknown));
-        // There is no element for the clone, so what is said of the primitive holds for it.
+        // The clone has no XML element, so it takes these settings from the primitive.
         let meta =
             self.rsc(clone).children.first().map(|first| self.rsc(*first).meta.clone()).unwrap_or_default();
         let notify = meta.get("notify").is_some_and(|value| score::is_true(value));
@@ -133,7 +132,7 @@ impl<'a> Cluster<'a> {
         });
         let node = self.node_by_name(&layout.node_name(number)).filter(|node| self.node(*node).remote);
         let connection = inside.zip(node).map(|(inside, node)| {
-            // What runs inside uses up the container's host.
+            // The primitive's utilization counts against the container's host.
             self.rsc_mut(container).utilization = std::mem::take(&mut self.rsc_mut(inside).utilization);
             let known = self.node_mut(node);
             (known.latent, known.bundled, known.score) = (false, true, -INFINITY);
@@ -162,23 +161,23 @@ impl<'a> Cluster<'a> {
         part
     }
 
-    /// The bundle that a resource is a part of, at any depth.
+    /// Returns the bundle that contains a resource, at any depth.
     #[must_use]
     pub fn bundle_of(&self, resource: ResourceId) -> Option<ResourceId> {
         self.rsc(self.top_of(resource)).bundle
     }
 
-    /// The clone of what runs inside of a bundle.
+    /// Returns the clone of a bundle's primitive.
     pub(crate) fn bundled_clone(&self, bundle: ResourceId) -> Option<ResourceId> {
         self.rsc(self.rsc(bundle).replicas.first()?.inside?).parent
     }
 
-    /// The replica that a resource is a part of.
     pub(crate) fn replica_of(&self, part: ResourceId) -> Option<&Replica> {
         self.rsc(self.bundle_of(part)?).replicas.get(self.rsc(part).instance? as usize)
     }
 
-    /// What has the roles of an instance: of a bundle's container, what runs inside.
+    /// Returns the resource that carries an instance's role: for a bundle's container the primitive inside, otherwise the
+    /// instance itself.
     pub(crate) fn role_holder(&self, instance: ResourceId) -> ResourceId {
         let replica = self.rsc(instance).bundle.and_then(|_| self.replica_of(instance));
         replica
@@ -187,7 +186,7 @@ impl<'a> Cluster<'a> {
             .unwrap_or(instance)
     }
 
-    /// The instance of a clone at a place; of a bundle, the container.
+    /// Returns a clone's instance at an index, or a bundle's container at that index.
     pub(crate) fn instance_at(&self, resource: ResourceId, at: usize) -> Option<ResourceId> {
         let known = self.rsc(resource);
         match known.variant {
@@ -201,14 +200,14 @@ impl<'a> Cluster<'a> {
         (0..).map_while(move |at| self.instance_at(resource, at))
     }
 
-    /// Whether a resource connects to a container by the name of the container's host.
+    /// Whether a resource is a bundle connection whose address is the name of the container's host.
     pub(crate) fn connects_by_host(&self, resource: ResourceId) -> bool {
         let known = self.rsc(resource);
         let address = known.bundle.and(known.implied.as_ref()).and_then(|parameters| parameters.get("addr"));
         address.is_some_and(|address| address == HOST_ADDRESS)
     }
 
-    /// The parameters that are implied for a resource.
+    /// Returns an implied resource's parameters, with `#uname` in `addr` replaced by the container's host if that is known.
     pub(super) fn implied_parameters(&self, resource: ResourceId, implied: &Values) -> Values {
         let mut parameters = implied.clone();
         let container = self.rsc(resource).container.filter(|_| self.connects_by_host(resource));

@@ -1,10 +1,10 @@
-//! The order in which the colocations of a resource count.
+//! Sorts each resource's colocations into the order in which they are applied.
 
 use std::cmp::{Ordering, Reverse};
 
 use crate::model::{Cluster, Variant};
 
-/// The end of a colocation from which one looks.
+/// A resource's side of a colocation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Side {
     /// Colocations in which the resource is the dependent: "this with".
@@ -39,7 +39,8 @@ impl Cluster<'_> {
         }
     }
 
-    /// By what is at the other end: priority, then clones before groups before primitives; then its id.
+    /// Compares by the resource on the other side: higher priority first, then by kind (bundle, promotable clone, clone, group,
+    /// primitive), then by ID.
     fn compare_colocations(&self, left: usize, right: usize, side: Side) -> Ordering {
         let key = |at: usize| {
             let colocation = &self.colocations[at];
@@ -66,7 +67,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// Of colocations that rank alike, the one that came last counts first.
+    /// Sorts by rank. Among equal ranks, the colocation added last comes first.
     fn put_in_order(&self, list: &mut [usize], side: Side) {
         list.reverse();
         list.sort_by_key(|at| self.rank_of(*at, side));

@@ -1,4 +1,5 @@
-//! What follows from a node's history of a resource: where it is active, and what its failures lead to.
+//! Applies a resource's operation history on a node: marks where the resource is active, and applies `on-fail` and
+//! `multiple-active`.
 
 use super::history::{NodeHistory, OnFail};
 use crate::ledger::Cause;
@@ -6,7 +7,7 @@ use crate::model::{Cluster, NodeIndex, Recovery, ResourceId, Role, Task, Variant
 use crate::score::{self, INFINITY};
 
 impl<'a> Cluster<'a> {
-    /// Draws the consequences of a node's history of a resource.
+    /// Updates the resource and the node after all operations of the history have been read.
     pub(super) fn settle_state(&mut self, history: &NodeHistory<'a>) {
         let (resource, node) = (history.resource, history.node);
         let role = self.rsc(resource).role;
@@ -17,7 +18,7 @@ impl<'a> Cluster<'a> {
         let on_fail = if self.node(node).unclean { OnFail::Ignore } else { history.on_fail };
         self.apply_on_fail(resource, node, on_fail);
         if let Some(remote) = self.rsc(resource).connects.filter(|_| self.rsc(resource).failed) {
-            // That the connection may be made again is no reason to spare the node any more.
+            // The connection has failed, so a possible reconnect must not defer fencing an unclean node.
             let remote = self.node_mut(remote);
             remote.unseen &= !remote.unclean;
         }
@@ -27,10 +28,10 @@ impl<'a> Cluster<'a> {
             known.failed |= on_fail != OnFail::Ignore;
             known.stop_on_fail |= !matches!(on_fail, OnFail::Ignore | OnFail::Demote | OnFail::Block);
         } else if self.rsc(resource).history_id.contains(':') {
-            // A numbered name of old histories belongs to an instance only where that runs.
+            // Old histories number their clone instances. An instance keeps such a name only if it is active.
             self.rsc_mut(resource).history_id = self.rsc(resource).id.clone();
         } else if let Some(stop) = self.action_on(resource, Task::Stop, node) {
-            // It has stopped already.
+            // The resource has stopped already.
             self.waive(stop);
         }
         let known = self.rsc_mut(resource);
@@ -44,7 +45,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// What is known of an instance of an anonymous clone is known of the clone.
+    /// Records that the resource's state on the node is known. For an instance of an anonymous clone, that applies to the clone
+    /// too.
     fn mark_known(&mut self, resource: ResourceId, node: NodeIndex) {
         let mut at = Some(resource);
         while let Some(id) = at {
@@ -116,7 +118,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// A connection has failed on a member.
+    /// Handles a remote connection that failed on `member`: fences the remote node if fencing is enabled, and stops the
+    /// connection.
     fn reset_remote_node(&mut self, connection: ResourceId, member: NodeIndex) {
         self.mark_failed(connection);
         let node = self.rsc(connection).connects.filter(|node| !self.node(*node).link.was_fenced);
@@ -131,7 +134,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// A failed resource, or what contains it, has to stop.
+    /// Marks `resource` as failed and schedules a stop of `stopped`, which is the resource or its container.
     fn stop_failed(&mut self, resource: ResourceId, stopped: ResourceId, node: NodeIndex) {
         self.mark_failed(resource);
         self.resource_action(stopped, Task::Stop, Some(node), false);
@@ -142,7 +145,7 @@ impl<'a> Cluster<'a> {
         self.add_running_after(resource, node, false);
     }
 
-    /// The same, perhaps after a failure there: then it does not count for the node's worth.
+    /// Like `add_running`. If `failed`, the resource's priority is not added to the node's priority.
     fn add_running_after(&mut self, resource: ResourceId, node: NodeIndex, failed: bool) {
         let mut at = Some(resource);
         while let Some(id) = at {

@@ -1,4 +1,4 @@
-//! Constraints from the configuration: where, with whom, in which order, under which ticket.
+//! Parses location, colocation and ticket constraints, and passes order constraints on.
 
 use hafen_cib::xml::Element;
 
@@ -12,7 +12,7 @@ use crate::score;
 /// A resource set of a constraint.
 pub(crate) struct Set<'a> {
     pub(crate) element: Element<'a>,
-    /// Up to the first that does not exist.
+    /// The members before the first one that does not exist.
     pub(crate) members: Vec<ResourceId>,
     /// Whether all members exist.
     pub(crate) complete: bool,
@@ -20,7 +20,7 @@ pub(crate) struct Set<'a> {
     pub(crate) role: Option<Role>,
 }
 
-/// What the colocations of one constraint share.
+/// Settings shared by all colocations that one constraint expands to.
 #[derive(Clone, Copy)]
 struct Link<'l> {
     id: &'l str,
@@ -53,8 +53,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// The resources that a constraint means by a name: a resource, or those of a template or tag. `None` for what does not
-    /// exist; what a tag names is no tag.
+    /// Resolves a name in a constraint to a resource, or to the resources of a template or tag. A missing resource gives `None`
+    /// and a warning. Tags do not nest.
     pub(crate) fn named(&mut self, name: &str, constraint: &str) -> Vec<Option<ResourceId>> {
         if let Some(resource) = self.find_configured(name) {
             return vec![Some(resource)];
@@ -72,8 +72,8 @@ impl<'a> Cluster<'a> {
         found
     }
 
-    /// A resource by its own name, even one that only history knows any more. A name by which history knows an instance
-    /// stands for its clone; else the members of clones have no name of their own.
+    /// Finds a resource by ID, including orphans. A name without an instance number resolves to the clone, but only if an
+    /// instance has that name in the history.
     pub(crate) fn find_configured(&self, name: &str) -> Option<ResourceId> {
         if let Some(&found) = self.by_id.get(name) {
             return Some(found);
@@ -136,7 +136,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Resources whose name matches a pattern, with the submatches.
+    /// Returns the top-level resources whose ID matches a pattern, with the submatches.
     fn matching(&self, pattern: &str) -> Vec<(ResourceId, Vec<String>)> {
         let Ok(pattern) = hafen_cib::pattern::Pattern::parse(pattern) else { return Vec::new() };
         self.top
@@ -217,7 +217,7 @@ impl<'a> Cluster<'a> {
                 continue;
             }
             let score = match by_attribute.as_deref() {
-                // A node without such a score is left out.
+                // Skip nodes where the attribute is missing or not a score.
                 Some(name) => self
                     .attribute_holder(node, resource, true)
                     .and_then(|holder| score::parse(self.node(holder).attributes.get(name)?)),
@@ -231,7 +231,7 @@ impl<'a> Cluster<'a> {
     pub(crate) fn push_location(&mut self, location: Location) {
         let at = self.locations.len();
         let resource = location.resource;
-        // What is promoted in a bundle is its clone.
+        // In a bundle, the promoted role belongs to the clone inside.
         if let Some(clone) = self.bundled_clone(resource).filter(|_| location.role == Some(Role::Promoted)) {
             self.rsc_mut(clone).locations.push(at);
         }
@@ -246,7 +246,7 @@ impl<'a> Cluster<'a> {
         let link = Link { id, score, influence, node_attribute: None };
         if let (Some(dependent), Some(primary)) = (element.attribute("rsc"), element.attribute("with-rsc")) {
             let role = |name: &str| element.attribute(name).and_then(Role::parse);
-            // Tags and templates are turned into sets, and those know no attribute.
+            // Tags and templates are expanded to sets, which do not support `node-attribute`.
             let is_one = |name: &str| self.find_configured(name).is_some();
             let (one_dependent, one_primary) = (is_one(dependent), is_one(primary));
             if !one_dependent && !one_primary {
@@ -279,14 +279,15 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Within a set, each member goes with the one before; if they avoid each other, with all before.
+    /// Colocates each member of a sequential set with the previous one. With a negative score, each member avoids all earlier
+    /// ones.
     fn colocate_members(&mut self, set: &Set<'a>, link: Link<'_>) {
         let score = set.element.attribute("score").and_then(score::parse).unwrap_or(link.score);
         let link = Link { id: set.element.attribute("id").unwrap_or(link.id), score, ..link };
         if !set.sequential {
             return;
         }
-        // An old attribute turns the set round.
+        // The legacy `ordering` attribute reverses the set.
         let reversed =
             set.element.attribute("ordering").is_some_and(|order| !order.eq_ignore_ascii_case("group"));
         for (at, &member) in set.members.iter().enumerate() {
@@ -296,7 +297,7 @@ impl<'a> Cluster<'a> {
                 let mut link = link;
                 if reversed && score > 0 {
                     std::mem::swap(&mut dependent, &mut primary);
-                    // It is still the later member that says whether it may move the other.
+                    // The later member's `critical` is still the default for `influence`.
                     link.influence = link.influence.or(Some(self.rsc(member).critical));
                 }
                 self.push_colocation(link, (dependent, set.role), (primary, set.role));
@@ -304,7 +305,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Of a sequential set only its end touches the neighbouring set: the first member, or the last.
+    /// Colocates two adjacent sets. Of a sequential set only one member takes part: the first of the dependents, or the last of
+    /// the primaries.
     fn colocate_sets(&mut self, dependents: &Set<'a>, primaries: &Set<'a>, link: Link<'_>) {
         let first = &dependents.members[..dependents.members.len().min(1)];
         let last = &primaries.members[primaries.members.len().saturating_sub(1)..];
@@ -394,7 +396,7 @@ impl<'a> Cluster<'a> {
     }
 }
 
-/// The role that a constraint is limited to. Started is what everything is that runs, and limits nothing.
+/// Parses the role that a constraint is limited to. `Started` gives `None`, because it covers every active role.
 fn role_of(text: Option<&str>) -> Option<Role> {
     text.and_then(Role::parse).filter(|role| *role != Role::Started)
 }

@@ -1,10 +1,10 @@
-//! Migrations that failed and left the guest where it was. They are shown as failures, and change no decision.
+//! Failed migrations that left the VM on its source. They are shown as failures, but do not affect scheduling.
 
 use hafen_cib::xml::Element;
 
 use crate::model::{Cluster, NodeIndex, ResourceId};
 
-/// A child of `node_state` with the id of a resource. It holds the `lrm_rsc_op` of the failed `migrate_to`.
+/// Name of a child element of `node_state`. Its ID is the resource's, and it holds the `lrm_rsc_op` of the failed `migrate_to`.
 pub const FAILED_MIGRATION: &str = "failed_migration";
 
 impl<'a> Cluster<'a> {
@@ -13,7 +13,7 @@ impl<'a> Cluster<'a> {
         self.input.0.failed_operations.extend(operations.map(|operation| (node, operation)));
     }
 
-    /// What explanations say about it.
+    /// Returns the note about a resource's failed migration, for explanations.
     pub(crate) fn failed_migration_note(&self, resource: ResourceId) -> Option<String> {
         let id = &self.rsc(resource).id;
         let (_, operation) = self.failed_operations.iter().find(|(_, operation)| {

@@ -1,4 +1,4 @@
-//! Failure counts, their expiry, and the settings of operations.
+//! Fail counts, their expiry, and `migration-threshold`.
 
 use std::collections::BTreeMap;
 
@@ -11,17 +11,17 @@ use crate::model::{Cluster, NodeFacts, NodeIndex, Operation, ResourceId, Variant
 use crate::order::relation::FIRST_IMPLIES_THEN;
 use crate::score;
 
-/// The prefix of a node attribute like `last-failure-`, with the same failure's time on the scheduler's clock. A cluster adds it to
-/// its input when the clocks differ, so that `failure-timeout` counts from the true time.
+/// Prefix of a node attribute that gives the time of `last-failure-` on the scheduler's clock. A cluster adds it to its input
+/// when the clocks differ, so that `failure-timeout` counts from the true time.
 pub const FAILED_AT: &str = "#failed-at-";
 
-/// What a node's attributes say about failures of operations of one resource.
+/// Failures of one resource on one node, read from the node's attributes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Failures {
     pub count: i32,
-    /// The latest, in seconds since 1970; 0 when unknown.
+    /// Time of the latest failure, in seconds since 1970; 0 when unknown.
     pub last: i64,
-    /// The same on the scheduler's clock, if that differs.
+    /// `last` on the scheduler's clock, if the clocks differ.
     corrected_last: Option<i64>,
 }
 
@@ -38,12 +38,12 @@ impl Failures {
     }
 }
 
-/// The failures that a node's attributes (`fail-count-RESOURCE#TASK_INTERVAL`) record, by resource; instances of anonymous
-/// clones with or without a number.
+/// Failures from a node's attributes (`fail-count-RESOURCE#TASK_INTERVAL`), by resource name. Instances of anonymous clones
+/// appear with or without their number.
 pub(crate) type FailuresByName = BTreeMap<String, Failures>;
 
 impl NodeFacts {
-    /// Reads the failure counts out of its attributes.
+    /// Reads the fail counts from the node's attributes.
     pub(super) fn count_failures(&mut self) {
         self.failures.clear();
         for (attribute, value) in &self.attributes {
@@ -62,7 +62,7 @@ impl NodeFacts {
 }
 
 impl<'a> Cluster<'a> {
-    /// What a node's attributes say about failures of a primitive.
+    /// Returns a primitive's failures on a node, including expired ones.
     pub fn recorded_failures(&self, resource: ResourceId, node: NodeIndex) -> Failures {
         let failures = &self.node(node).failures;
         if failures.is_empty() {
@@ -88,7 +88,8 @@ impl<'a> Cluster<'a> {
         sum
     }
 
-    /// The same for a name with dots, each of which stands for any character: Pacemaker takes it for a regular expression.
+    /// Sums the failures for a name that contains dots. Each dot matches any character, because Pacemaker uses the name as a
+    /// regular expression.
     fn failures_by_pattern(&self, name: &str, unique: bool, node: NodeIndex) -> Failures {
         let name = if unique { name } else { base_name(name) };
         let fits = |subject: &str| {
@@ -103,8 +104,8 @@ impl<'a> Cluster<'a> {
         sum
     }
 
-    /// How often a primitive has failed on a node. `effective`: failures that have expired do not count. A failure that
-    /// blocks the resource never expires, from then on.
+    /// Returns a primitive's failures on a node. With `effective`, expired failures do not count. If a failure blocks the
+    /// resource, this also disables its `failure-timeout` for the rest of the run.
     pub(crate) fn fail_count(&mut self, resource: ResourceId, node: NodeIndex, effective: bool) -> Failures {
         let mut found = self.recorded_failures(resource, node);
         if found.count > 0
@@ -134,7 +135,8 @@ impl<'a> Cluster<'a> {
         now >= record.last_change.saturating_add(self.rsc(resource).failure_timeout_seconds)
     }
 
-    /// The same as `fail_count`, with the failures of what runs inside of it. A bundle's container does not answer for its connection.
+    /// Returns the effective fail count, plus those of the resources inside this one. A bundle's container does not count the
+    /// failures of its connection.
     fn fail_count_with_fillers(&mut self, resource: ResourceId, node: NodeIndex) -> i32 {
         let mut count = self.fail_count(resource, node, true).count;
         if self.rsc(resource).bundle.is_some() {
@@ -146,7 +148,7 @@ impl<'a> Cluster<'a> {
         count
     }
 
-    /// Whether a failure of an operation that is configured to block is known on the node.
+    /// Whether the node's history has a failure of an operation with `on-fail=block`.
     fn is_blocked_by_failure(&self, resource: ResourceId, node: NodeIndex) -> bool {
         let name = base_name(&self.rsc(resource).id);
         let blocking: Vec<&Operation<'a>> =
@@ -167,8 +169,8 @@ impl<'a> Cluster<'a> {
             .is_some_and(|history| history.children_named("lrm_rsc_op").any(|op| matches(&Record::read(op))))
     }
 
-    /// Whether an operation's result is old enough to be forgotten. Schedules forgetting the failure count where all that
-    /// it counts has expired, or where the failure says nothing any more because the parameters have changed.
+    /// Whether an operation's result has expired. Also schedules clearing the fail count if all its failures have expired, or if
+    /// the parameters have changed since the failure.
     pub(crate) fn failure_expired(&mut self, history: &NodeHistory<'a>, record: &Record<'a>) -> bool {
         if record.status == status::NOT_INSTALLED {
             return false;
@@ -221,7 +223,7 @@ impl<'a> Cluster<'a> {
         expired && !kept
     }
 
-    /// Whether a record is of a failed start or monitor that ran with other parameters than are configured now.
+    /// Whether a record is a failed start or monitor whose parameters differ from the configured ones.
     pub(crate) fn failed_with_other_parameters(
         &self,
         resource: ResourceId,
@@ -233,7 +235,7 @@ impl<'a> Cluster<'a> {
             && self.ran_with_other_parameters(resource, node, record)
     }
 
-    /// A connection that broke is not tried again, whatever `reconnect_interval` says, before its node was fenced.
+    /// Whether a failed connection must wait for its node to be fenced before it is retried, regardless of `reconnect_interval`.
     fn awaits_fencing_to_reconnect(&self, resource: ResourceId, record: &Record<'a>) -> bool {
         let known = self.rsc(resource);
         known.reconnects_later
@@ -252,7 +254,7 @@ impl<'a> Cluster<'a> {
         count > 0 && count >= self.rsc(resource).migration_threshold
     }
 
-    /// Keeps resources away from where they failed too often; a failure count that is about to be cleared does not count.
+    /// Bans resources from nodes where they reached `migration-threshold`. A fail count that is about to be cleared is ignored.
     pub(crate) fn apply_failure_bans(&mut self) {
         for node in self.node_indices() {
             if self.node(node).failures.is_empty() {
@@ -272,7 +274,7 @@ impl<'a> Cluster<'a> {
     }
 }
 
-/// The resource of a failure attribute, whose name goes on after the prefix.
+/// Extracts the resource name from `RESOURCE#TASK_INTERVAL`, a failure attribute's name without its prefix.
 fn failed(rest: &str) -> Option<&str> {
     let (name, operation) = rest.split_once('#')?;
     let (task, interval) = operation.rsplit_once('_')?;

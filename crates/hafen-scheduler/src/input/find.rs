@@ -1,4 +1,4 @@
-//! Finding things by the names that histories have for them.
+//! Cached lookups of resources and histories by the names in the status section.
 
 use std::collections::BTreeMap;
 
@@ -7,17 +7,17 @@ use hafen_cib::xml::Element;
 use super::status::records;
 use crate::model::{Cluster, NodeIndex, ResourceId};
 
-/// What a record's place among those of its node says about the resource.
+/// The resource found last at one position of a node's list of histories.
 pub(super) type Guess = Option<Named>;
 
-/// A resource that a name stood for, when there were so many resources.
+/// A cached lookup. It is valid while the number of resources equals `count`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Named {
     resource: ResourceId,
     count: usize,
 }
 
-/// The resources of the records of the node before.
+/// Cached lookups from the previous node, indexed by position in its list of histories.
 #[derive(Default)]
 pub(super) struct Guesses(Vec<Guess>);
 
@@ -31,7 +31,7 @@ impl Guesses {
 }
 
 impl<'a> Cluster<'a> {
-    /// A node's history of a resource, by its name there.
+    /// Returns the `lrm_resource` with that name on a node.
     pub(crate) fn history_on(&self, node: NodeIndex, name: &str) -> Option<Element<'a>> {
         let histories = self.histories.get_or_init(|| {
             let mut histories = BTreeMap::new();
@@ -49,7 +49,7 @@ impl<'a> Cluster<'a> {
         histories.get(&(node, name)).copied()
     }
 
-    /// The resource of that name; most nodes know the same resources in the same order.
+    /// Finds a resource by ID. Tries `guess` first, because most nodes list the same resources in the same order.
     pub(super) fn recorded_name(&self, id: &str, guess: &mut Guess) -> Option<ResourceId> {
         let count = self.resources.len();
         if let Some(guess) = guess

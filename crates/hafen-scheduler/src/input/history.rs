@@ -1,4 +1,4 @@
-//! One operation of a history: what its result says about the resource.
+//! Interprets one operation of a history, and updates the resource's role and failure state.
 
 use super::record::{Record, key_of, rc, status};
 use hafen_cib::xml::Element;
@@ -6,13 +6,13 @@ use hafen_cib::xml::Element;
 use crate::ledger::Cause;
 use crate::model::{Cluster, NodeIndex, ResourceId, Role, Task};
 
-/// What a failure leads to, from harmless to grave.
+/// Reaction to a failure, ordered from mildest to most severe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum OnFail {
     Ignore,
     Demote,
     Restart,
-    /// The remote node is fenced, and connected anew.
+    /// Fence the remote node and reconnect.
     ResetRemote,
     RestartContainer,
     Ban,
@@ -22,7 +22,7 @@ pub(crate) enum OnFail {
     Fence,
 }
 
-/// What reading a node's history of a resource has found so far.
+/// State collected while reading one resource's history on one node.
 pub(crate) struct NodeHistory<'a> {
     pub(crate) resource: ResourceId,
     pub(crate) node: NodeIndex,
@@ -58,7 +58,7 @@ impl<'a> Cluster<'a> {
         let expired = self.failure_expired(history, &record);
         self.judge(history, &mut record, expired);
         if expired && probed_nothing && found != record.expected {
-            // So long ago that it is worth another probe.
+            // The result has expired, so probe again.
             let known = self.rsc_mut(history.resource);
             if known.role <= Role::Stopped {
                 known.role = Role::Unknown;
@@ -68,7 +68,7 @@ impl<'a> Cluster<'a> {
         if expired && record.rc != record.expected {
             let here = self.node(history.node);
             if record.interval_ms > 0 && here.online && !here.unclean {
-                // It goes on; to see whether it still fails it is started afresh.
+                // The operation is still active. Restart it to find out whether it still fails.
                 history.expired_recurring.push(record);
                 return;
             }
@@ -78,7 +78,7 @@ impl<'a> Cluster<'a> {
         }
         if probed_nothing {
             self.mask_probe_failure(history);
-            // It is told only of records that say where they come from.
+            // Only records with `on_node` are reported as failed probes.
             if record.element.attribute("on_node").is_some() {
                 let name = self.shown_name(history.resource).to_owned();
                 self.input.0.failed_probes.entry(name).or_default().push((history.node, found));
@@ -91,7 +91,7 @@ impl<'a> Cluster<'a> {
             status::NOT_INSTALLED => {
                 let on_fail = self.on_fail(history.resource, record.task, record.interval_ms);
                 if on_fail == OnFail::Ignore {
-                    // Nothing can make up for an agent that is not there.
+                    // A missing agent cannot be ignored.
                     history.on_fail = OnFail::Ban;
                 }
                 self.ban_family(history.resource, Some(history.node));
@@ -114,7 +114,7 @@ impl<'a> Cluster<'a> {
         let on_fail = self.on_fail(history.resource, record.task, record.interval_ms);
         let contained_stop = on_fail == OnFail::RestartContainer && record.task == "stop";
         if on_fail == OnFail::Ignore || contained_stop {
-            // Ignored: taken for what was expected.
+            // Treat the ignored failure as the expected result.
             self.note_failed_operation(history.node, record);
             self.unpack_success(history, record, record.expected);
             self.rsc_mut(history.resource).failure_ignored = true;
@@ -131,18 +131,20 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Whether a probe that found no agent counts as one that found nothing. In a bundle it is a failure like any other.
+    /// Whether the record is a probe whose agent cannot work on the node, which counts as "not running". In a bundle it is an
+    /// ordinary failure.
     fn probed_nothing(&self, resource: ResourceId, record: &Record<'a>) -> bool {
         record.probed_nothing() && self.bundle_of(resource).is_none()
     }
 
-    /// A probe that finds no agent proves that nothing runs, and that nothing can run there.
+    /// Marks the resource as stopped and bans it from the node. Without a usable agent, it neither runs nor can run there.
     fn mask_probe_failure(&mut self, history: &mut NodeHistory<'a>) {
         self.rsc_mut(history.resource).role = Role::Stopped;
         self.ban_family(history.resource, Some(history.node));
     }
 
-    /// Settles what an operation's result means, seen from what was expected of it.
+    /// Remaps a record's exit code and status by comparing them with the expected result. Some results also set the resource's
+    /// role.
     fn judge(&mut self, history: &mut NodeHistory<'a>, record: &mut Record<'a>, expired: bool) {
         if matches!(record.rc, rc::DEGRADED | rc::DEGRADED_PROMOTED) {
             self.note_failed_operation(history.node, record);
@@ -158,7 +160,7 @@ impl<'a> Cluster<'a> {
             record.status = status::DONE;
             record.rc = rc::NOT_RUNNING;
         }
-        // Whatever else the executor says is final. Of these two, what was expected decides.
+        // Only `DONE` and `ERROR` depend on the expected result. Any other status from the executor is final.
         if !matches!(record.status, status::DONE | status::ERROR) {
             return;
         }
@@ -204,14 +206,14 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// A failed stop that no fencing can make up for: nobody touches the resource any more.
+    /// Blocks the resource if its stop failed on a node that cannot be fenced.
     fn block_if_unrecoverable(&mut self, history: &NodeHistory<'a>, record: &Record<'a>) {
         if record.task == "stop" && !self.can_fence(history.node) {
             self.block(history.resource);
         }
     }
 
-    /// Takes an operation for one that ended with a result.
+    /// Applies an operation as a success with exit code `result`.
     fn unpack_success(&mut self, history: &mut NodeHistory<'a>, record: &Record<'a>, result: i32) {
         let resource = history.resource;
         let mut recovered = false;
@@ -225,7 +227,7 @@ impl<'a> Cluster<'a> {
                 }
                 "start" | "migrate_from" => {
                     recovered = true;
-                    // Also of what can be promoted: that it is unpromoted is known by a monitor or a demotion only.
+                    // Promotable resources too: only a monitor or a demote shows that they are unpromoted.
                     Some(Role::Started)
                 }
                 "stop" => {
@@ -261,7 +263,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// The role of a running resource of which no more is known.
+    /// Returns the role to assume for a resource that is only known to be active.
     fn base_role(&self, resource: ResourceId) -> Role {
         if self.is_promotable_part(resource) { Role::Unpromoted } else { Role::Started }
     }
@@ -274,7 +276,7 @@ impl<'a> Cluster<'a> {
 
     fn unpack_pending(&mut self, history: &mut NodeHistory<'a>, record: &Record<'a>) {
         let (resource, node) = (history.resource, history.node);
-        // A recurring monitor counts as pending until its first result; a failure stands in a record of its own.
+        // A recurring monitor is pending until its first result. A failure has a separate record, so check that too.
         let failed_since = history.last_failure.is_some_and(|failed| {
             failed.same_operation(record)
                 && record.last_change >= 0
@@ -290,7 +292,7 @@ impl<'a> Cluster<'a> {
             }
             "promote" => self.rsc_mut(resource).role = Role::Promoted,
             "migrate_to" if self.node(node).unclean => {
-                // Nobody is left to tell whether it arrived.
+                // The source is lost and cannot report whether the resource arrived, so stop it on the target.
                 let target = record.element.attribute("migrate_target");
                 if let Some(target) = target.and_then(|name| self.node_by_name(name)) {
                     self.resource_action(resource, Task::Stop, Some(target), false);
@@ -304,7 +306,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Takes an operation for a failure with a consequence.
+    /// Applies an operation as a failure, handled according to `on_fail`.
     fn unpack_failure(&mut self, history: &mut NodeHistory<'a>, record: &Record<'a>, on_fail: OnFail) {
         let (resource, node) = (history.resource, history.node);
         history.last_failure = Some(*record);
@@ -335,8 +337,8 @@ impl<'a> Cluster<'a> {
         self.apply_role_after_failure(resource, record, on_fail);
     }
 
-    /// Keeps a failure for those who ask what failed; an operation may stand in its history twice. Those of one history come
-    /// one after the other.
+    /// Adds a failure on an online node to `failed_operations`, unless it is listed already: an operation may appear twice in its
+    /// history. Entries of one history are adjacent, so only the end of the list is searched.
     fn note_failed_operation(&mut self, node: NodeIndex, record: &Record<'a>) {
         let history = |operation: Element<'a>| operation.parent().map(Element::node);
         let here = history(record.element);
@@ -351,7 +353,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// What the resource may become after a failure.
+    /// Limits the resource's next role after a failure.
     fn apply_role_after_failure(&mut self, resource: ResourceId, record: &Record<'a>, on_fail: OnFail) {
         let waits = on_fail == OnFail::ResetRemote && self.rsc(resource).reconnects_later;
         let role = if on_fail == OnFail::Stop || waits {
@@ -369,7 +371,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Keeps a resource, or the anonymous clone that it is an instance of, from one node or all.
+    /// Bans a resource from a node, or from all nodes if `node` is `None`. For an instance of an anonymous clone, bans the whole
+    /// clone.
     fn ban_family(&mut self, resource: ResourceId, node: Option<NodeIndex>) {
         let target = self.clone_of(resource).filter(|clone| !self.rsc(*clone).unique).unwrap_or(resource);
         match node {

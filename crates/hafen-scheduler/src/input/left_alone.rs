@@ -1,7 +1,7 @@
-//! A running cluster manages no remote nodes or guest nodes that have not joined it (`joined.rs`).
+//! A running cluster does not manage remote nodes and guest nodes that have not joined it (`joined.rs`).
 //!
-//! What runs there is left alone, with all that such a node needs and all that has to be with it: nothing of it is started,
-//! stopped, moved, asked for or fenced for.
+//! Resources that may run there are "left alone", as are the resources that such a node needs and those that must be colocated
+//! with them. They are never started, stopped, moved or probed, and cause no fencing.
 
 use std::collections::BTreeMap;
 
@@ -19,25 +19,25 @@ const JOIN: &str = "Run `hafen token --remote`, and type its line on the node";
 pub(crate) enum LeftAlone {
     /// It is the connection to a remote node.
     Connection,
-    /// It is the connection to a guest node, which this machine is.
+    /// It is the connection to a guest node, which the named VM provides.
     Guest(String),
-    /// It may run on a node of that name.
+    /// It may run on the named node.
     MayRunOn(String),
-    /// Its constraints want it on a node of that name.
+    /// Its location constraints prefer the named node.
     WantedOn(String),
-    /// It has to be where this one is.
+    /// It must be colocated with the given resource, which is left alone.
     With(ResourceId),
 }
 
-/// What the status section tells of nodes without a cluster stack.
+/// History of unjoined remote and guest nodes, from the status section.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RemoteHistory {
-    /// The names of resources that may run there, each with the name of the node.
+    /// Maps each resource that may run on such a node to the node's name.
     known: BTreeMap<String, String>,
 }
 
-/// Whether a node's history leaves it open that a resource runs there: it does not say as its last word that the resource
-/// has stopped, was not found, or cannot run. All resources are asked for on such nodes, so a history alone tells nothing.
+/// Whether the resource may be running: its last operation does not show that it stopped, was not found, or cannot run. Every
+/// resource is probed on such nodes, so having a history proves nothing.
 fn may_run_there(history: Element<'_>) -> bool {
     sorted(history).last().is_some_and(|last| {
         let stopped = match last.task {
@@ -49,8 +49,8 @@ fn may_run_there(history: Element<'_>) -> bool {
 }
 
 impl<'a> Cluster<'a> {
-    /// Whether a state is that of a node that is left alone: a known one, or one whose connection is gone. Members always
-    /// tell how they stand in the cluster.
+    /// Whether a `node_state` belongs to a node that is left alone: a configured one, or one whose connection was removed. The
+    /// state of a cluster member always has membership attributes.
     fn is_remote_state(&self, state: Element<'a>) -> bool {
         match self.node_of_state(state) {
             Some(node) => self.node(node).left_alone,
@@ -61,7 +61,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Notes what may run on nodes without a cluster stack, before any history is read.
+    /// Finds the resources that may run on unjoined nodes. Runs before any history is applied.
     pub(super) fn find_remote_history(&mut self) {
         if !self.leaves_alone {
             return;
@@ -87,7 +87,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Why what the histories say of a resource, or what it is, is reason to leave it alone.
+    /// Returns the reason to leave a primitive alone, judging by its kind and its history.
     pub(super) fn reason_to_leave(&self, resource: ResourceId) -> Option<LeftAlone> {
         let known = self.rsc(resource);
         if !self.leaves_alone {
@@ -108,8 +108,8 @@ impl<'a> Cluster<'a> {
         self.remote_history.known.get(base_name(&known.id)).cloned().map(LeftAlone::MayRunOn)
     }
 
-    /// Leaves a resource alone, with all that belongs to it: members of a group run together, and instances of a clone
-    /// share their histories.
+    /// Leaves a resource alone together with its whole top-level resource, because members of a group run together and instances
+    /// of a clone share their histories.
     pub(super) fn leave_alone(&mut self, resource: ResourceId, why: LeftAlone) {
         let top = self.outermost(resource);
         if self.rsc(top).left_alone {
@@ -121,8 +121,8 @@ impl<'a> Cluster<'a> {
         self.input.0.left_alone.push((top, why));
     }
 
-    /// Once constraints are known: what they bind to such nodes, and to what is left alone, is left alone as well. From here
-    /// on all of it counts as not managed.
+    /// Also leaves alone the resources that constraints tie to unjoined nodes or to resources left alone, then makes all of them
+    /// unmanaged. Runs after the constraints are parsed.
     pub(crate) fn leave_remote_nodes_alone(&mut self) {
         if !self.nodes.iter().any(|node| node.left_alone) && self.left_alone.is_empty() {
             return;
@@ -142,7 +142,7 @@ impl<'a> Cluster<'a> {
             self.node_mut(node).left_alone = true;
         }
         for node in self.nodes_mut().filter(|node| node.left_alone && node.link.connection.is_some()) {
-            // What is ordered after something there need not wait for it.
+            // Actions ordered after a resource on this node need not wait for the node.
             node.online = true;
         }
         for resource in self.resource_ids() {
@@ -155,8 +155,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// The node without a cluster stack that a resource's constraints prefer to all members, if there are enough of them for
-    /// all of its instances.
+    /// Returns the best unjoined node that a resource's constraints prefer to all other nodes. `None` if there are fewer such
+    /// nodes than `instances`.
     fn remote_wish(&self, resource: ResourceId, instances: i32) -> Option<NodeIndex> {
         let mut scores: BTreeMap<NodeIndex, i32> = BTreeMap::new();
         for location in self.rsc(resource).locations.iter().map(|at| &self.locations[*at]) {
@@ -176,7 +176,8 @@ impl<'a> Cluster<'a> {
         better.into_iter().max_by_key(|node| score(*node)).filter(|_| enough)
     }
 
-    /// A resource that has to be with one that is left alone, and of which no member is known to run any.
+    /// Finds a mandatory colocation whose primary is left alone and is not known to run on any managed node, and whose dependent
+    /// is not left alone yet. Returns `(dependent, primary)`.
     fn bound_to_left_alone(&self) -> Option<(ResourceId, ResourceId)> {
         let is_on_member = |resource: ResourceId| {
             let mut family = self.family(resource).into_iter();
@@ -189,19 +190,19 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    /// Names of resources, each with the node without a cluster stack that it may run on.
+    /// Returns the names of resources that may run on an unjoined node, each with a description of that node.
     pub(crate) fn remote_places(&self) -> Vec<(&str, String)> {
         let known = self.remote_history.known.iter();
         known.map(|(resource, node)| (resource.as_str(), self.remote_node(node))).collect()
     }
 
-    /// A node without a cluster stack, in words.
+    /// Formats "remote node NAME" or "guest node NAME".
     fn remote_node(&self, name: &str) -> String {
         let guest = self.node_by_name(name).is_some_and(|node| self.node(node).guest);
         format!("{} node {name}", if guest { "guest" } else { "remote" })
     }
 
-    /// What is left alone, and why: a sentence each.
+    /// Returns one sentence per resource that is left alone, with the reason.
     pub fn left_alone_lines(&self) -> Vec<String> {
         let line = |(resource, why): &(ResourceId, LeftAlone)| {
             format!("{} is left alone: {}", self.rsc(*resource).id, self.reason_left_alone(why))
@@ -209,7 +210,7 @@ impl<'a> Cluster<'a> {
         self.left_alone.iter().map(line).collect()
     }
 
-    /// Why a resource, or what it belongs to, is left alone, if it is: a sentence.
+    /// Returns a sentence on why a resource or its parent is left alone, or `None` if it is not.
     pub(crate) fn left_alone_line(&self, resource: ResourceId) -> Option<String> {
         let top = self.outermost(resource);
         let (_, why) = self.left_alone.iter().find(|(left, _)| *left == top)?;

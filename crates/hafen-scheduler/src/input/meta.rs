@@ -1,4 +1,4 @@
-//! The meta attributes of a resource, and what they mean.
+//! Collects and parses a resource's meta attributes.
 
 use super::nvpairs::{self, Values};
 use super::rules::RuleInput;
@@ -6,7 +6,8 @@ use crate::model::{Cluster, Facts, Recovery, Requires, Variant};
 use crate::score;
 
 impl<'a> Cluster<'a> {
-    /// Fills in meta attributes: its own, then those of what contains it, then the defaults.
+    /// Fills in the meta attributes. In order of precedence: the resource's own, its template's, its parent's, and
+    /// `rsc_defaults`.
     pub(super) fn add_meta(&mut self, resource: &mut Facts<'a>) {
         let mut meta = std::mem::take(&mut resource.meta);
         let provider = resource.provider.clone().unwrap_or_default();

@@ -1,7 +1,7 @@
-//! Half-finished live migrations, as two nodes' histories show them.
+//! Detects unfinished live migrations from the histories of the source and the target.
 //!
-//! A migration is three operations: `migrate_to` at the source, `migrate_from` at the target, `stop` at the source. Without
-//! the second it is partial, without the third it dangles; and either node's history may have gone on since.
+//! A migration is three operations: `migrate_to` on the source, `migrate_from` on the target, and `stop` on the source. Without
+//! the second it is partial, and without the third it is dangling. Either node may have newer operations.
 
 use hafen_cib::xml::Element;
 
@@ -9,7 +9,7 @@ use super::history::NodeHistory;
 use super::record::{Record, compare_age, rc, status, transition_of};
 use crate::model::{Cluster, NodeIndex, ResourceId, Role};
 
-/// The nodes of a migration; a name that no node has is remembered as such.
+/// Source and target of a migration. The index is `None` if no node has that name.
 #[derive(Clone, Copy)]
 struct Ends<'a> {
     source: &'a str,
@@ -18,21 +18,20 @@ struct Ends<'a> {
     target_node: Option<NodeIndex>,
 }
 
-/// One end of a migration.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum End {
     Source,
     Target,
 }
 
-/// Whether an arrival failed before this migration began. A node remembers failures until they are cleaned up. Pacemaker takes
-/// such a one for the end of this migration, and starts a second time what has just arrived.
+/// Whether a `migrate_from` failed before this migration began. A node keeps failures until they are cleaned up. Pacemaker takes
+/// such a failure for the end of this migration, and starts the resource a second time although it has just arrived.
 fn is_an_earlier_failure(arrival: &Record<'_>, left: &Record<'_>) -> bool {
     let has_failed =
         arrival.status != status::PENDING && (arrival.status != status::DONE || arrival.rc != rc::OK);
     has_failed
         && match (transition_of(arrival.element), transition_of(left.element)) {
-            // Nodes' clocks may differ.
+            // Prefer transition numbers, because the nodes' clocks may differ.
             (Some((then, one)), Some((now, other))) if one == other => then < now,
             _ => arrival.last_change >= 0 && arrival.last_change < left.last_change,
         }
@@ -48,7 +47,7 @@ impl<'a> Ends<'a> {
 }
 
 impl<'a> Cluster<'a> {
-    /// A migration away from here was accepted; whether it arrived, the target's history knows.
+    /// Handles a successful `migrate_to`. The target's history shows whether the resource arrived.
     pub(crate) fn unpack_migrated_away(&mut self, history: &mut NodeHistory<'a>, left: &Record<'a>) {
         let resource = history.resource;
         let Some(ends) = self.migration_ends(left) else { return };
@@ -79,7 +78,7 @@ impl<'a> Cluster<'a> {
             return;
         }
         if online.is_some_and(|target| !self.is_known_on(resource, target)) {
-            // Nothing at all is known there: most likely it was cleaned up. A probe will tell.
+            // The target has no result, most likely because of a cleanup. A probe will determine the state.
             return;
         }
         if let Some(target) = active_there {
@@ -93,7 +92,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// It is neither here nor there.
+    /// Marks the resource as failed after an incomplete migration, so that it is recovered by a stop and not by a migration.
     fn needs_recovery(&mut self, resource: ResourceId) {
         let known = self.rsc_mut(resource);
         known.failed = true;
@@ -101,7 +100,7 @@ impl<'a> Cluster<'a> {
         known.allow_migrate = false;
     }
 
-    /// A migration away from here failed: the resource stays, and may be half there.
+    /// Handles a failed `migrate_to`. The resource counts as active on the source, and may be active on the target too.
     pub(crate) fn unpack_failed_to_leave(&mut self, history: &mut NodeHistory<'a>, left: &Record<'a>) {
         let resource = history.resource;
         let Some(ends) = self.migration_ends(left) else { return };
@@ -118,7 +117,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// A migration to here failed: the resource counts as active here, and maybe still at its source.
+    /// Handles a failed `migrate_from`. The resource counts as active on the target, and may still be active on the source.
     pub(crate) fn unpack_failed_to_arrive(&mut self, history: &mut NodeHistory<'a>, arrival: &Record<'a>) {
         let resource = history.resource;
         let Some(ends) = self.migration_ends(arrival) else { return };
@@ -134,7 +133,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Where an operation migrates from and to; `None` when it does not say both.
+    /// Returns a record's source and target, or `None` if either attribute is missing.
     fn migration_ends(&self, record: &Record<'a>) -> Option<Ends<'a>> {
         let source = record.element.attribute("migrate_source")?;
         let target = record.element.attribute("migrate_target")?;
@@ -154,15 +153,15 @@ impl<'a> Cluster<'a> {
         self.history_on(node?, &self.rsc(resource).id)
     }
 
-    /// Whether a node's history holds any operation of the resource that has ended.
+    /// Whether a node's history has a completed operation of the resource.
     fn is_known_on(&self, resource: ResourceId, node: NodeIndex) -> bool {
         self.history_at(resource, Some(node)).is_some_and(|history| {
             history.children_named("lrm_rsc_op").any(|op| Record::read(op).rc != rc::UNKNOWN)
         })
     }
 
-    /// The only operation of that name on a node, with that peer and, when asked, only if it ended with that result. Of
-    /// several (the last one and its failure) none can be told to be the one.
+    /// Finds the only `task` on a node, optionally with a given migration peer. Returns `None` if several match (such as the last
+    /// operation and the last failure), or if `result` is given and the operation did not end with it.
     fn find_operation(
         &self,
         resource: ResourceId,
@@ -202,7 +201,7 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    /// Whether a node's history has gone on since the migration, so that the migration no longer tells its state.
+    /// Whether one end of a migration has newer history, so that the migration does not determine the resource's state there.
     fn state_after(
         &self,
         resource: ResourceId,
@@ -211,7 +210,7 @@ impl<'a> Cluster<'a> {
         left: Option<&Record<'a>>,
         arrival: Option<&Record<'a>>,
     ) -> bool {
-        // Of the migration's two operations the one on that node compares best.
+        // Prefer the migration's operation on this node, because records of one node compare most reliably.
         let (own, other) = match end {
             End::Source => (left, arrival),
             End::Target => (arrival, left),

@@ -1,4 +1,4 @@
-//! From the CIB to the model: what is configured, and what is known to have happened.
+//! The scheduler's first phase: reads the CIB's configuration and status into the model.
 
 pub(crate) mod blank;
 pub(crate) mod bundle;
@@ -39,7 +39,7 @@ use left_alone::RemoteHistory;
 pub(crate) use remote::is_connection;
 use rules::NextChange;
 
-/// What reading the CIB has found. Anything may read it, and only this module can write it.
+/// Wrapper for this phase's results. Any module can read them, but only this one can write them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Sealed<T>(T);
 
@@ -66,7 +66,7 @@ impl<'a> Cluster<'a> {
     }
 }
 
-/// Takes the CIB in; constraints are left out.
+/// Reads the CIB, except for its constraints.
 pub(crate) fn unpack(cib: &Cib, now: Seconds, options: Options) -> Cluster<'_> {
     let mut cluster = Cluster {
         input: Sealed(unread(cib, now, options)),
@@ -83,7 +83,7 @@ pub(crate) fn unpack(cib: &Cib, now: Seconds, options: Options) -> Cluster<'_> {
     cluster.unpack_nodes();
     cluster.unpack_tickets();
     cluster.unpack_resources();
-    // What asks for unfencing itself turns it on, too.
+    // A resource with `requires=unfencing` enables unfencing too.
     cluster.input.0.unfencing |=
         cluster.resources.iter().any(|resource| resource.requires == Requires::Unfencing);
     cluster.unpack_node_states();
@@ -94,7 +94,7 @@ pub(crate) fn unpack(cib: &Cib, now: Seconds, options: Options) -> Cluster<'_> {
     cluster
 }
 
-/// The input with nothing but the cluster's options.
+/// Returns an input that has only the cluster options filled in.
 fn unread(cib: &Cib, now: Seconds, options: Options) -> Input<'_> {
     let document = cib.document();
     let mut next_change = NextChange::default();

@@ -1,4 +1,4 @@
-//! Nodes, their attributes and health, and whether they can be trusted to be up or down.
+//! Reads nodes with their attributes and health, and decides whether each is online, offline or unclean.
 
 use hafen_cib::xml::Element;
 
@@ -10,7 +10,7 @@ use crate::names::by_name;
 use crate::score::{self, INFINITY};
 
 impl<'a> Cluster<'a> {
-    /// Nodes from the configuration.
+    /// Reads the nodes from the configuration.
     pub(crate) fn unpack_nodes(&mut self) {
         let root = self.document.root();
         let dc = root.attribute("dc-uuid").unwrap_or("");
@@ -48,7 +48,7 @@ impl<'a> Cluster<'a> {
         self.warnings.push(format!("Node {id} has no name"));
     }
 
-    /// Adds a node with its attributes and capacities. It has an element if it is listed.
+    /// Adds a node with its attributes and capacities. `element` is its entry in the `nodes` section, if it has one.
     pub(super) fn add_node(&mut self, mut node: NodeFacts, element: Option<Element<'a>>) {
         node.attributes.insert("#uname".into(), node.uname.clone());
         node.attributes.insert("#id".into(), node.id.clone());
@@ -82,13 +82,13 @@ impl<'a> Cluster<'a> {
         self.nodes.push(Node { facts: Sealed(node), usage });
     }
 
-    /// Membership and transient attributes from the status section.
+    /// Reads membership and transient attributes from the status section.
     pub(crate) fn unpack_node_states(&mut self) {
         let Some(status) = self.document.root().child("status") else { return };
         for state in status.children_named("node_state") {
             let Some(index) = self.node_of_state(state) else { continue };
             if self.node(index).remote {
-                // The rest of its state counts once its connection is known.
+                // The rest of its state is read once the state of its connection is known.
                 let fenced = state.attribute("node_fenced").and_then(score::leading_integer);
                 self.node_mut(index).link.was_fenced = fenced.is_some_and(|time| time != 0);
                 continue;
@@ -101,7 +101,7 @@ impl<'a> Cluster<'a> {
             node.unpacked = true;
             node.standby |= node.attributes.get("standby").is_some_and(|value| score::is_true(value));
             node.maintenance |= node.attributes.get("maintenance").is_some_and(|value| score::is_true(value));
-            // A time, or anything else but zero.
+            // The value is a timestamp, but anything except "0" counts.
             node.shutdown = node.attributes.get("shutdown").is_some_and(|value| value != "0");
             node.expected_up = state.attribute("expected") == Some("member") && !node.shutdown;
             node.unclean = false;
@@ -109,14 +109,14 @@ impl<'a> Cluster<'a> {
             self.judge_membership(state, index);
             let node = self.node_mut(index);
             if !node.online || node.shutdown {
-                // Out of contention: so it counts wherever nodes are weighed apart from a resource's own scores.
+                // Excludes the node wherever nodes are compared by their own score rather than by a resource's.
                 node.score = -INFINITY;
             }
         }
         self.nodes_mut().filter(|node| !node.remote).for_each(NodeFacts::count_failures);
     }
 
-    /// The node that a `node_state` is about.
+    /// Returns the node that a `node_state` describes, by ID or else by name.
     #[must_use]
     pub fn node_of_state(&self, state: Element<'a>) -> Option<NodeIndex> {
         let by = |test: &dyn Fn(&Node) -> bool| {
@@ -146,7 +146,7 @@ impl<'a> Cluster<'a> {
         self.node_mut(index).attributes.extend(others);
     }
 
-    /// Whether a node is up, and can be trusted to be what it seems.
+    /// Decides whether a node is online, pending or unclean.
     fn judge_membership(&mut self, state: Element<'a>, index: NodeIndex) {
         let member = self.member_since(state);
         let process = process_since(state);
@@ -210,8 +210,8 @@ impl<'a> Cluster<'a> {
         node.pending = true;
     }
 
-    /// Since when a node is a member of the cluster layer: 0 when it is not, negative when that is not known. Old
-    /// histories only say yes or no.
+    /// Returns the time at which a node joined the cluster layer: 0 if it is not a member, negative if unknown. Older CIBs have a
+    /// boolean instead.
     fn member_since(&self, state: Element<'a>) -> i64 {
         let Some(text) = state.attribute("in_ccm") else { return -1 };
         match hafen_cib::values::parse_boolean(text) {
@@ -221,7 +221,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Whether a node takes too long from the cluster layer to the controller.
+    /// Whether a member of the cluster layer has exceeded `node-pending-timeout` without its controller joining.
     fn pending_too_long(&mut self, member: i64, process: i64) -> bool {
         let limit = self.properties.node_pending_timeout_seconds;
         if limit <= 0 || member <= 0 || process > 0 {
@@ -267,7 +267,7 @@ impl<'a> Cluster<'a> {
     }
 }
 
-/// Since when a node's controller takes part: 0 when it does not.
+/// Returns the time at which a node's controller joined, or 0 if it is offline.
 fn process_since(state: Element<'_>) -> i64 {
     match state.attribute("crmd") {
         Some("online") => i64::MAX,

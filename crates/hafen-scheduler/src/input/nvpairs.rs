@@ -7,10 +7,10 @@ use hafen_cib::xml::Element;
 use super::rules::{self, NextChange, RuleInput};
 use crate::score;
 
-/// Values by name.
 pub type Values = BTreeMap<String, String>;
 
-/// Adds the values of all sets of a kind below `parent`; what is already there, or comes from a set of higher score, stays.
+/// Adds the values of all sets of a kind below `parent` whose rules hold. Existing values take precedence, then the set with the
+/// ID `first`, then sets with higher scores.
 pub(crate) fn unpack(
     parent: Element<'_>,
     kind: &str,
@@ -32,7 +32,7 @@ pub(crate) fn unpack(
         let weight = set.attribute("score").and_then(score::parse).unwrap_or(0);
         sets.push((special, weight, set));
     }
-    // Of sets with the same score, the last one counts.
+    // Among sets with the same score, the last one wins.
     sets.reverse();
     sets.sort_by(|left, right| right.0.cmp(&left.0).then(right.1.cmp(&left.1)));
     for (_, _, set) in sets {
@@ -42,7 +42,7 @@ pub(crate) fn unpack(
     }
 }
 
-/// Whether any set of a kind below `parent` holds only where its rule does.
+/// Whether any set of a kind below `parent` has a rule.
 pub(crate) fn have_rules(parent: Element<'_>, kind: &str) -> bool {
     parent.children_named(kind).any(|set| {
         let target = set.attribute("id-ref").and_then(|id| set.document().by_id(id)).unwrap_or(set);
@@ -63,7 +63,7 @@ fn take(set: Element<'_>, into: &mut Values) {
     }
 }
 
-/// The amounts of a `utilization`, in the order in which the configuration names them.
+/// Parses `utilization` values, and returns them in configuration order.
 pub(crate) fn amounts(values: Values, holders: [Option<Element<'_>>; 2]) -> Vec<(String, i64)> {
     let mut amounts: Vec<(String, i64)> =
         values.into_iter().map(|(name, value)| (name, score::leading_integer(&value).unwrap_or(0))).collect();

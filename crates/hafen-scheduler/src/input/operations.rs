@@ -1,4 +1,4 @@
-//! What is configured about operations, and what their failure leads to.
+//! Looks up the settings of operations, including `on-fail`.
 
 use hafen_cib::views::vm_timeout_ms;
 use hafen_cib::xml::Element;
@@ -29,7 +29,7 @@ impl<'a> Operation<'a> {
 }
 
 impl<'a> Cluster<'a> {
-    /// The configured operation of that name and interval.
+    /// Returns the enabled operation with that name and interval.
     pub(crate) fn configured_operation(
         &self,
         resource: ResourceId,
@@ -48,7 +48,7 @@ impl<'a> Cluster<'a> {
         find(task).or_else(|| find(alternative))
     }
 
-    /// What is configured about an operation, even where that is disabled: it is still how it is done.
+    /// Like `configured_operation`, but falls back to a disabled operation, whose settings still apply.
     pub(crate) fn described_operation(
         &self,
         resource: ResourceId,
@@ -106,7 +106,7 @@ impl<'a> Cluster<'a> {
         settings
     }
 
-    /// The settings of an operation that belongs to no primitive: what `op_defaults` says about all.
+    /// Returns the settings of an operation that belongs to no primitive, from `op_defaults`.
     pub(crate) fn default_settings(&self, task: &str, interval_ms: u64) -> Values {
         let mut settings = Values::new();
         let input = RuleInput { now: self.now, operation: Some((task, interval_ms)), ..RuleInput::default() };
@@ -141,10 +141,10 @@ impl<'a> Cluster<'a> {
         fastest.attribute("timeout").or(fastest.implied_timeout.as_deref()).map(str::to_owned)
     }
 
-    /// What the configuration says about a failure of an operation.
+    /// Returns the reaction to a failure of an operation: its `on-fail`, or the default.
     pub(crate) fn on_fail(&mut self, resource: ResourceId, task: &str, interval_ms: u64) -> OnFail {
         let fences = self.properties.stonith;
-        // A connection that was up and fails leaves open what runs on its node.
+        // When an established connection fails, the state of the resources on its node is unknown.
         let breaks_link = self.rsc(resource).connects.is_some_and(|node| !self.node(node).guest)
             && task != "start"
             && (task != "monitor" || interval_ms > 0);
@@ -168,7 +168,7 @@ impl<'a> Cluster<'a> {
             _ => {}
         }
         match task {
-            // What fails inside of something shows that the outer one has failed.
+            // A failure inside a container counts as a failure of the container.
             _ if self.rsc(resource).container.is_some() => OnFail::RestartContainer,
             _ if breaks_link => OnFail::ResetRemote,
             "stop" if fences => OnFail::Fence,

@@ -1,4 +1,4 @@
-//! Cluster options, decoded.
+//! Parses the cluster options.
 
 use hafen_cib::xml::Element;
 
@@ -8,7 +8,7 @@ use crate::date::Seconds;
 use crate::model::{NoQuorumPolicy, Placement, Properties};
 use crate::score;
 
-/// Newer names of options and the names under which they are looked up here.
+/// Pairs of an option's newer name and the name used here.
 const ALIASES: &[(&str, &str)] = &[
     ("fencing-enabled", "stonith-enabled"),
     ("fencing-action", "stonith-action"),
@@ -83,7 +83,8 @@ fn decode(values: Values, have_quorum: bool, had_quorum: bool) -> Properties {
         stonith_action: stonith_action.to_owned(),
         concurrent_fencing: flag("concurrent-fencing", true),
         startup_fencing: flag("startup-fencing", true),
-        // Whoever runs the cluster detects it and says so; a timeout alone does not make a watchdog.
+        // The running cluster detects the watchdog and sets this option. A watchdog timeout alone does not prove that there is
+        // one.
         watchdog: flag("have-watchdog", false),
         maintenance: flag("maintenance-mode", false),
         managed_default: flag("is-managed-default", true),

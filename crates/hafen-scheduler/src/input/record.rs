@@ -6,7 +6,7 @@ use hafen_cib::xml::Element;
 
 use crate::score;
 
-/// The results that agents give.
+/// OCF exit codes of agents.
 pub(crate) mod rc {
     pub(crate) const OK: i32 = 0;
     pub(crate) const INVALID_PARAM: i32 = 2;
@@ -23,7 +23,7 @@ pub(crate) mod rc {
     pub(crate) const UNKNOWN: i32 = 193;
 }
 
-/// How the executor says that an operation went.
+/// The executor's status of an operation (`op-status`).
 pub(crate) mod status {
     pub(crate) const PENDING: i32 = -1;
     pub(crate) const DONE: i32 = 0;
@@ -41,24 +41,23 @@ pub(crate) mod status {
     pub(crate) const NO_SECRETS: i32 = 11;
 }
 
-/// The facts of an `lrm_rsc_op`.
+/// A parsed `lrm_rsc_op`.
 #[derive(Clone, Copy, Debug)]
 pub struct Record<'a> {
-    /// The record itself.
     pub element: Element<'a>,
     pub(crate) id: &'a str,
-    /// The operation.
+    /// Name of the operation, such as `start`.
     pub task: &'a str,
-    /// Milliseconds; 0 for an operation that ran once.
+    /// 0 for a non-recurring operation.
     pub interval_ms: u64,
     /// The agent's exit status.
     pub rc: i32,
     pub(crate) status: i32,
-    /// The result that the transition key names as success; -1 where there is none.
+    /// The expected exit code from the transition key; -1 if there is none.
     pub(crate) expected: i32,
-    /// -1 while the operation has not ended.
+    /// The call ID; -1 while the operation is pending.
     pub(crate) call: i64,
-    /// When the result changed, in seconds since 1970; -1 when that is not said.
+    /// Time of the last change of the result, in seconds since 1970; -1 if not recorded.
     pub last_change: i64,
 }
 
@@ -82,7 +81,7 @@ impl<'a> Record<'a> {
             match name {
                 "id" => record.id = value,
                 "operation" => record.task = value,
-                // Here, other than in the configuration, without a unit: milliseconds.
+                // Unlike in the configuration, this is in milliseconds and has no unit.
                 "interval" => {
                     let number = score::leading_integer(value).unwrap_or(0);
                     record.interval_ms = u64::try_from(number).unwrap_or(0);
@@ -98,31 +97,30 @@ impl<'a> Record<'a> {
         record
     }
 
-    /// Whether it only looked whether something runs.
     #[must_use]
     pub fn is_probe(&self) -> bool {
         self.task == "monitor" && self.interval_ms == 0
     }
 
-    /// Whether a probe only found out that the agent cannot work here, which is as good as "not running".
+    /// Whether this is a probe that found that the agent cannot work on the node, which counts as "not running".
     pub(crate) fn probed_nothing(&self) -> bool {
         self.is_probe()
             && (matches!(self.rc, rc::NOT_INSTALLED | rc::INVALID_PARAM)
                 || self.status == status::NOT_INSTALLED)
     }
 
-    /// Whether both are the same operation of the same resource.
+    /// Whether both records have the same task and interval.
     pub(crate) fn same_operation(&self, other: &Record<'_>) -> bool {
         self.task == other.task && self.interval_ms == other.interval_ms
     }
 }
 
-/// The name of an operation (`RESOURCE_TASK_INTERVAL`); old histories have it in the id.
+/// Returns the operation key (`RESOURCE_TASK_INTERVAL`). Old histories have it in the ID.
 pub fn key_of(operation: Element<'_>) -> &str {
     operation.attribute("operation_key").or(operation.attribute("id")).unwrap_or_default()
 }
 
-/// The result that a transition key (`ACTION:TRANSITION:RESULT:UUID`) names as success.
+/// Extracts the expected exit code from a transition key (`ACTION:TRANSITION:RESULT:UUID`).
 fn expected_rc(key: &str) -> Option<i32> {
     let mut parts = key.splitn(4, ':');
     let _action: i64 = parts.next()?.parse().ok()?;
@@ -131,7 +129,7 @@ fn expected_rc(key: &str) -> Option<i32> {
     parts.next().map(|_| expected)
 }
 
-/// The transition and the scheduler's uuid that an operation belongs to.
+/// Returns the transition number and the scheduler's UUID from an operation's `transition-magic`.
 pub(super) fn transition_of(element: Element<'_>) -> Option<(i64, &str)> {
     let magic = element.attribute("transition-magic")?;
     let (_, key) = magic.split_once(';')?;
@@ -142,8 +140,8 @@ pub(super) fn transition_of(element: Element<'_>) -> Option<(i64, &str)> {
     Some((transition, parts.next()?))
 }
 
-/// How old two operations are, seen from each other; equal where that cannot be known. `same_node`: both histories are of
-/// the same node, unless the operations say otherwise.
+/// Compares two operations, older first. Returns `Equal` if the order cannot be determined. `same_node` states whether both ran
+/// on the same node, and is ignored if both have `on_node`.
 pub(crate) fn compare_age(left: &Record<'_>, right: &Record<'_>, same_node: bool) -> Ordering {
     let nodes = (left.element.attribute("on_node"), right.element.attribute("on_node"));
     let same_node = match nodes {
@@ -163,7 +161,7 @@ pub(crate) fn compare_age(left: &Record<'_>, right: &Record<'_>, same_node: bool
             left.last_change.cmp(&right.last_change)
         };
     }
-    // One has not ended. Which transition ordered them tells what came first; a shutdown, without a number, is the last.
+    // One operation is pending, so compare their transitions. Number -1 marks a shutdown, which comes last.
     let (Some((left_number, left_uuid)), Some((right_number, right_uuid))) =
         (transition_of(left.element), transition_of(right.element))
     else {
@@ -179,7 +177,7 @@ pub(crate) fn compare_age(left: &Record<'_>, right: &Record<'_>, same_node: bool
     }
 }
 
-/// A history's operations, oldest first; of those whose order is not known, the later in the CIB comes first.
+/// Returns a history's operations, oldest first. If the order of two is unknown, the later one in the CIB comes first.
 pub fn sorted(history: Element<'_>) -> Vec<Record<'_>> {
     let mut records: Vec<Record<'_>> = history.children_named("lrm_rsc_op").map(Record::read).collect();
     records.reverse();
@@ -189,15 +187,15 @@ pub fn sorted(history: Element<'_>) -> Vec<Record<'_>> {
     records
 }
 
-/// As [`sorted`], but those whose order is not known stay as the CIB has them: so `crm_mon` lists them.
+/// Like [`sorted`], but operations of unknown order keep their order in the CIB, as `crm_mon` lists them.
 pub fn sorted_as_listed(history: Element<'_>) -> Vec<Record<'_>> {
     let mut records: Vec<Record<'_>> = history.children_named("lrm_rsc_op").map(Record::read).collect();
     merge_sort(&mut records);
     records
 }
 
-/// Where in a history, oldest first, the last start and the last successful stop are. What is not known to have started
-/// has with its first promotion, demotion or successful monitor.
+/// Returns the indices of the last start and the last successful stop in a sorted history. Without a start, the last promote or
+/// demote is used, or else the first successful monitor since a stop.
 pub fn active_range(operations: &[Record<'_>]) -> (Option<usize>, Option<usize>) {
     let (mut start, mut stop, mut monitored, mut changed) = (None, None, None, None);
     for (at, operation) in operations.iter().enumerate() {
@@ -216,8 +214,8 @@ pub fn active_range(operations: &[Record<'_>]) -> (Option<usize>, Option<usize>)
     (start.or(changed).or(monitored), stop)
 }
 
-/// The comparison is no total order where transitions of several schedulers meet, so that the result depends on the
-/// algorithm (and the standard library's may panic): halves, the smaller first, are sorted and merged.
+/// Merge sort with the smaller half first. The comparison is not a total order when transitions of several schedulers are mixed,
+/// so the result depends on the algorithm, and the standard library's sort may panic.
 fn merge_sort(records: &mut [Record<'_>]) {
     if records.len() < 2 {
         return;

@@ -1,5 +1,5 @@
-//! Remote nodes, guest nodes and the nodes inside of bundles. They have no cluster stack: a member connects to each with a resource
-//! of the node's name, and the state of that connection tells the state of the node.
+//! Reads remote nodes, guest nodes and the nodes inside bundles. They run no cluster stack. A member connects to each through a
+//! resource that has the node's name, and the state of that connection determines the state of the node.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,16 +16,16 @@ use crate::model::{
 };
 use crate::score;
 
-/// When the failures of a managed node's connection expire, unless it is configured: a node that was off is tried again.
+/// Default `failure-timeout` of a joined remote node's connection, so that a node that was off is retried.
 const FAILURE_TIMEOUT_SECONDS: i64 = 60;
 
-/// Whether an element, or a record, is of the agent that connects to remote nodes.
+/// Whether a primitive or an `lrm_resource` uses the agent `ocf:pacemaker:remote`.
 pub(crate) fn is_connection(element: Element<'_>, template: Option<Element<'_>>) -> bool {
     let said = |name| element.attribute(name).or_else(|| template.and_then(|known| known.attribute(name)));
     said("type") == Some("remote") && said("provider") == Some("pacemaker") && said("class") == Some("ocf")
 }
 
-/// A primitive that the configuration implies. `element` is what implies it.
+/// Creates an OCF primitive that has no XML of its own. `element` is the element that implies it.
 pub(super) fn implied<'a>(
     id: String,
     element: Element<'a>,
@@ -40,7 +40,7 @@ pub(super) fn implied<'a>(
     resource
 }
 
-/// The connection to the node inside of a machine or container.
+/// Creates the connection resource for the node inside a VM or container.
 pub(super) fn implied_connection<'a>(
     name: String,
     element: Element<'a>,
@@ -59,12 +59,12 @@ impl<'a> Cluster<'a> {
         status.flat_map(|status| status.children_named("node_state")).flat_map(records)
     }
 
-    /// The names of nodes without a cluster stack. With each, whether it is latent: a bundle's nodes come with their bundle, and
-    /// the node of a connection that is no longer configured comes with its history.
+    /// Returns the names of remote and guest nodes, each with its `latent` flag. A bundle's nodes are latent until the bundle is
+    /// read, and the node of a removed connection until its history is read.
     fn remote_names(&self) -> BTreeMap<String, bool> {
         let mut names = BTreeMap::new();
         for record in self.all_records().filter(|record| is_connection(*record, None)) {
-            // A name may have passed to another resource since.
+            // Another resource may have taken over the name.
             let id =
                 record.id().filter(|id| self.document.by_id(id).is_none_or(|now| now.name() != "primitive"));
             names.extend(id.map(|id| (id.to_owned(), true)));
@@ -89,7 +89,7 @@ impl<'a> Cluster<'a> {
         names
     }
 
-    /// The nodes inside of containers, of bundles that are configured or were.
+    /// Returns the node names of configured bundles, and of removed bundles that still have a history.
     fn nodes_of_bundles(&self) -> BTreeSet<String> {
         let former = self.all_records().filter_map(|record| {
             let id = record.id()?;
@@ -106,7 +106,7 @@ impl<'a> Cluster<'a> {
         layouts.flat_map(|layout| (0..layout.replicas).map(move |number| layout.node_name(number)))
     }
 
-    /// Adds the nodes that are not listed among the configured ones.
+    /// Adds the remote and guest nodes that the `nodes` section does not list, and determines which are managed.
     pub(super) fn unpack_remote_nodes(&mut self) {
         for (name, latent) in self.remote_names() {
             if self.nodes.iter().any(|node| node.uname.eq_ignore_ascii_case(&name)) {
@@ -133,7 +133,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// A machine that is a guest node implies the connection to it, which has the node's name.
+    /// Adds a connection resource for each VM with a `remote-node` meta attribute. The connection has the guest node's name.
     pub(super) fn add_guest_connections(&mut self) {
         for machine in self.resource_ids() {
             let known = self.rsc(machine);
@@ -163,7 +163,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Ties a connection to the node of its name.
+    /// Links a connection resource to the node with the same name.
     pub(super) fn link_connection(&mut self, connection: ResourceId) {
         let known = self.rsc(connection);
         let node =
@@ -197,7 +197,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// What is no longer configured still runs inside of what its history names.
+    /// Links an orphan to the container that its history names.
     pub(super) fn link_former_container(&mut self, record: Element<'a>) {
         let named = |name: Option<&str>| self.by_id.get(name?).copied();
         let (Some(resource), Some(container)) = (named(record.id()), named(record.attribute("container")))
@@ -214,7 +214,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Whether the histories that were read so far tell that a node's connection is up.
+    /// Whether the histories read so far show that a node's connection is up. With `shutdown-lock`, this is always true for a
+    /// remote node that has a connection.
     pub(super) fn is_connected(&self, node: NodeIndex) -> bool {
         let Some(connection) = self.node(node).link.connection else { return false };
         let started = |resource: ResourceId| self.rsc(resource).role == Role::Started;
@@ -224,7 +225,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Whether a node is up, by its connection and by what it is inside of.
+    /// Decides whether a node is online, from the state of its connection and of its VM or container.
     pub(super) fn judge_connection(&mut self, index: NodeIndex) {
         let Some(connection) = self.node(index).link.connection else { return };
         let connection = self.rsc(connection);
@@ -247,7 +248,7 @@ impl<'a> Cluster<'a> {
         node.link.needs_reset = needs_reset.unwrap_or(node.link.needs_reset);
     }
 
-    /// What the state of a node without a cluster stack says, once its connection is known.
+    /// Reads the `node_state` of a remote or guest node, once the state of its connection is known.
     pub(super) fn unpack_remote_state(&mut self, index: NodeIndex, state: Element<'a>) {
         self.judge_connection(index);
         self.unpack_transient(state, index);
@@ -260,7 +261,7 @@ impl<'a> Cluster<'a> {
         }
         let flag = |name: &str| node.attributes.get(name).map(|value| score::is_true(value));
         let (standby, maintenance) = (flag("standby") == Some(true), flag("maintenance") == Some(true));
-        // Without fencing, only a probe keeps a remote node from running something a second time.
+        // Without fencing, only a probe prevents a resource on a remote node from being started twice.
         node.link.is_not_probed = flag("resource-discovery-enabled") == Some(false) && (fences || node.guest);
         node.link.knows_maintenance = state.attribute("node_in_maintenance").is_some_and(score::is_true);
         node.standby |= standby;
@@ -270,7 +271,8 @@ impl<'a> Cluster<'a> {
         node.count_failures();
     }
 
-    /// After all histories: a node that leaves ends its connection, and one without a history is as its connection is.
+    /// Runs after all histories are read. Stops the connections of nodes that are shutting down, and derives the state of unread
+    /// nodes from their connections.
     pub(super) fn settle_remote_nodes(&mut self) {
         for index in self.node_indices() {
             let NodeFacts { shutdown, unpacked, link: Remote { connection, .. }, .. } = **self.node(index);
@@ -281,7 +283,7 @@ impl<'a> Cluster<'a> {
             if !unpacked {
                 self.judge_connection(index);
             }
-            // Where a bundle's container runs was not known while the failure inside of it was read.
+            // Stop a bundle's container after a failure inside it. Its host was not known when the failure was read.
             let container = self.rsc(connection).container.filter(|_| self.node(index).link.restarts);
             if let Some(container) = container
                 && let Some(host) = self.current_node(container)
@@ -291,14 +293,14 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// The machine or container that a node is inside of.
+    /// Returns the VM or container resource of a guest node.
     #[must_use]
     pub fn machine_of(&self, node: NodeIndex) -> Option<ResourceId> {
         self.rsc(self.node(node).link.connection?).container
     }
 
-    /// The node whose attributes count for a resource that is on `node`. With `container-attribute-target=host`, that is the one
-    /// that runs the guest: now, or where it is assigned.
+    /// Returns the node whose attributes apply to a resource on `node`. For a guest node with `container-attribute-target=host`,
+    /// that is its host: the current one if `now`, otherwise the assigned one.
     pub(crate) fn attribute_holder(
         &self,
         node: NodeIndex,
@@ -310,7 +312,7 @@ impl<'a> Cluster<'a> {
         if self.node(node).guest && on_host() { self.host_of(node, now) } else { Some(node) }
     }
 
-    /// The node that runs a guest now, or is to run it.
+    /// Returns a guest node's host: the current one if `now`, otherwise the assigned one.
     pub(crate) fn host_of(&self, guest: NodeIndex, now: bool) -> Option<NodeIndex> {
         let machine = self.machine_of(guest)?;
         if now { self.current_node(machine) } else { self.rsc(machine).placing.assigned_to }

@@ -12,7 +12,7 @@ use crate::actions;
 use crate::model::{CloneOptions, Cluster, Facts, Operation, Resource, ResourceId, Role, Variant};
 use crate::score;
 
-/// More instances than this of one clone are not made.
+/// Limit of instances per clone. Further ones are not created.
 const INSTANCE_LIMIT: i32 = 10_000;
 
 impl<'a> Cluster<'a> {
@@ -31,7 +31,7 @@ impl<'a> Cluster<'a> {
             }
         }
         self.add_guest_connections();
-        // What is more important comes first wherever resources are looked at one after the other.
+        // Sort by priority, so that every pass over the resources handles the important ones first.
         let mut top = std::mem::take(&mut self.input.0.top);
         top.sort_by_key(|resource| std::cmp::Reverse(self.rsc(*resource).priority));
         self.input.0.top = top;
@@ -40,7 +40,7 @@ impl<'a> Cluster<'a> {
         self.resource_ids().for_each(|resource| self.link_connection(resource));
     }
 
-    /// What runs inside of what (the meta attribute `container`).
+    /// Links each primitive to the resource that its `container` meta attribute names.
     fn link_containers(&mut self) {
         for resource in self.resource_ids() {
             let known = self.rsc(resource);
@@ -159,7 +159,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Makes one more instance of a clone.
+    /// Adds an instance to a clone.
     pub(crate) fn add_instance(
         &mut self,
         clone: ResourceId,
@@ -178,7 +178,8 @@ impl<'a> Cluster<'a> {
         let (options, left_alone) =
             (self.rsc(clone).clone.clone().unwrap_or_default(), self.rsc(clone).left_alone);
         if options.forced_anonymous {
-            // What makes the clone anonymous makes the instances so that are there already; of this one, only itself.
+            // A clone that is forced to be anonymous marks its existing instances as anonymous. In the new instance, only the
+            // parts whose agent class requires it are anonymous.
             for earlier in self.family(clone) {
                 self.rsc_mut(earlier).unique = false;
             }
@@ -227,7 +228,7 @@ impl<'a> Cluster<'a> {
             ..CloneOptions::default()
         };
         if options.unique && self.has_only_anonymous_parts(element) {
-            // Such agents cannot tell instances on one node apart.
+            // These agents cannot distinguish instances on one node.
             let all =
                 i32::try_from(self.nodes.iter().filter(|node| !node.latent).count()).unwrap_or(i32::MAX);
             options.unique = false;
@@ -259,7 +260,7 @@ impl<'a> Cluster<'a> {
         options
     }
 
-    /// Whether any part of a clone is of a class whose agents know no parameters (`lsb`, `systemd` and similar).
+    /// Whether any part of a clone has an agent class without parameters (`lsb`, `systemd` and similar).
     fn has_only_anonymous_parts(&self, clone: Element<'a>) -> bool {
         clone.descendants().any(|part| {
             let template = part.attribute("template").and_then(|name| self.document.by_id(name));
@@ -272,7 +273,7 @@ impl<'a> Cluster<'a> {
     }
 
     fn add_operations(&mut self, resource: &mut Facts<'a>) {
-        // A template's operation is inherited where the resource has none of the same name and role.
+        // A template's operation is inherited unless the resource has one with the same name and role.
         let mut seen: BTreeSet<(String, Role)> = BTreeSet::new();
         let own = resource.element.child("operations");
         let inherited = resource.template.and_then(|template| template.child("operations"));
@@ -339,7 +340,7 @@ impl<'a> Cluster<'a> {
         resource.utilization = nvpairs::amounts(amounts, [Some(resource.element), resource.template]);
     }
 
-    /// Whether nodes have to be switched on before they may run anything.
+    /// Determines whether fence devices are configured, and whether nodes need unfencing before they may run resources.
     pub(crate) fn find_unfencing(&mut self) {
         let Some(resources) = self
             .document
@@ -354,7 +355,7 @@ impl<'a> Cluster<'a> {
                 "primitive" => {
                     self.input.0.have_stonith_devices |= element.attribute("class") == Some("stonith")
                 }
-                // Wherever it stands, used or not.
+                // Any set counts, even an unused one.
                 "meta_attributes" => {
                     self.input.0.unfencing |= element.children_named("nvpair").any(|pair| {
                         matches!(pair.attribute("name"), Some("provides" | "requires"))
@@ -366,7 +367,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// The parameters of a resource on a node (rules may look at the node's attributes).
+    /// Returns a resource's parameters on a node. Rules may depend on the node's attributes.
     pub fn parameters(&self, resource: ResourceId, node: Option<crate::model::NodeIndex>) -> Values {
         let mut parameters = Values::new();
         let mut next = crate::input::rules::NextChange::default();

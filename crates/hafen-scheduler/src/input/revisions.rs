@@ -1,5 +1,5 @@
-//! How later phases revise the input. Pacemaker's decisions depend on each of these: what is decided for one resource changes
-//! what counts as true for the next.
+//! Methods through which later phases change the input. Each is needed to match Pacemaker, where the decision for one resource
+//! changes the state that the next one sees.
 
 use crate::date::Seconds;
 use crate::model::{Cluster, NodeIndex, ResourceId, Role};
@@ -7,7 +7,7 @@ use crate::score;
 use crate::standstill::NO_FENCE_DEVICE;
 
 impl Cluster<'_> {
-    /// Marks a node for fencing; the first reason stays.
+    /// Marks a node for fencing. The first reason is kept.
     pub(crate) fn mark_unclean(&mut self, index: NodeIndex, reason: &str) {
         if self.node(index).remote {
             return self.mark_remote_unclean(index, reason);
@@ -18,7 +18,7 @@ impl Cluster<'_> {
         self.possible_fencing(index);
     }
 
-    /// Marks a node without a cluster stack for fencing.
+    /// Marks a remote node for fencing. For a guest node, marks its VM or container as failed instead.
     fn mark_remote_unclean(&mut self, index: NodeIndex, reason: &str) {
         let connection = self.node(index).link.connection;
         if self.node(index).left_alone {
@@ -31,7 +31,7 @@ impl Cluster<'_> {
             }
             return;
         }
-        // It was a guest, and its machine is gone from the configuration and from all histories.
+        // The node was a guest node, but its VM is gone from the configuration and from all histories.
         let was_guest = |known: &ResourceId| {
             self.rsc(*known).orphan && self.rsc(*known).element.attribute("container").is_some()
         };
@@ -46,14 +46,14 @@ impl Cluster<'_> {
         self.possible_fencing(index);
     }
 
-    /// A resource counts as failed, and has to stop.
+    /// Marks a resource as failed, so that it is stopped.
     pub(crate) fn mark_failed(&mut self, resource: ResourceId) {
         let known = self.rsc_mut(resource);
         known.failed = true;
         known.stop_on_fail = true;
     }
 
-    /// Fencing is enabled, and there is nothing to fence with: nothing starts or stops until there is.
+    /// Prevents all starts and stops if fencing is enabled but there is neither a fence device nor a watchdog.
     pub(crate) fn hold_still_without_devices(&mut self) {
         if self.properties.lacks_fence_device(self.have_stonith_devices) {
             self.warnings.push(NO_FENCE_DEVICE.to_owned());
@@ -61,7 +61,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// A node is counted on when its connection has a place, and leaves when it has none.
+    /// Treats a node as online if its connection is assigned and will run, and as shutting down otherwise.
     pub(crate) fn follow_connection(&mut self, connection: ResourceId) {
         let known = self.rsc(connection);
         let Some(node) = known.connects.filter(|_| self.decides_remote) else { return };
@@ -75,7 +75,8 @@ impl Cluster<'_> {
         }
     }
 
-    /// What runs on a host that leaves cleanly is locked to it, unless it is a fence device or a connection.
+    /// Applies `shutdown-lock`: locks a resource to its host if that host is shutting down cleanly. Fence devices and connections
+    /// are exempt.
     pub(crate) fn lock_to_leaving_node(&mut self, resource: ResourceId) {
         let known = self.rsc(resource);
         let [node] = known.running_on[..] else { return };
@@ -96,7 +97,7 @@ impl Cluster<'_> {
         known.lock_time = 0;
     }
 
-    /// The decision may change at that time.
+    /// Records a time at which the decision may change.
     pub(crate) fn recheck_at(&mut self, due: Seconds) {
         let input = &mut self.input.0;
         input.next_change.note(input.now, due);
@@ -106,13 +107,13 @@ impl Cluster<'_> {
         self.rsc_mut(resource).managed = false;
     }
 
-    /// Nobody touches a resource any more, and what waits for it waits in vain.
+    /// Makes a resource unmanaged and blocked. Actions that depend on it cannot run.
     pub(crate) fn block(&mut self, resource: ResourceId) {
         self.stop_managing(resource);
         self.rsc_mut(resource).blocked = true;
     }
 
-    /// What may be promoted and only has started counts as unpromoted.
+    /// Changes the role `Started` to `Unpromoted`, for an instance of a promotable clone.
     pub(crate) fn count_as_unpromoted(&mut self, resource: ResourceId) {
         let known = self.rsc_mut(resource);
         if known.role == Role::Started {
@@ -120,36 +121,36 @@ impl Cluster<'_> {
         }
     }
 
-    /// A resource starts even where its history shows it running.
+    /// Forces a start even if the history shows the resource as running.
     pub(crate) fn expect_start(&mut self, resource: ResourceId) {
         self.rsc_mut(resource).start_pending = true;
     }
 
-    /// A resource has to be looked for again on a node.
+    /// Forgets that a resource's state on a node is known, so that it is probed again.
     pub(crate) fn doubt_state(&mut self, resource: ResourceId, node: NodeIndex) {
         self.rsc_mut(resource).known_on.remove(&node);
     }
 
-    /// If the resource moves, it is stopped and started.
+    /// Makes a resource move by stop and start instead of live migration.
     pub(crate) fn forbid_migration(&mut self, id: &str) {
         if let Some(resource) = self.by_id.get(id).copied() {
             self.rsc_mut(resource).allow_migrate = false;
         }
     }
 
-    /// A half-finished migration does not go on.
+    /// Abandons a partial migration.
     pub(crate) fn abandon_migration(&mut self, resource: ResourceId) {
         let known = self.rsc_mut(resource);
         known.migration_source = None;
         known.migration_target = None;
     }
 
-    /// The instances of a clone are gone through in this order from now on.
+    /// Sets the order in which a clone's instances are processed.
     pub(crate) fn reorder_instances(&mut self, clone: ResourceId, instances: Vec<ResourceId>) {
         self.rsc_mut(clone).children = instances;
     }
 
-    /// The same for the outermost resources.
+    /// Sets the order in which the top-level resources are processed.
     pub(crate) fn reorder_top(&mut self, top: Vec<ResourceId>) {
         self.input.0.top = top;
     }

@@ -1,4 +1,4 @@
-//! Rules: whether a set of values or a location constraint applies here and now.
+//! Evaluates rules, which decide whether a set of values or a location constraint applies.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
@@ -9,10 +9,10 @@ use hafen_cib::xml::Element;
 use crate::date::{self, Fields, Seconds, Span};
 use crate::score;
 
-/// Rules nest at most this deep; deeper ones never match.
+/// Limit of nesting. Deeper rules never match.
 const DEPTH_LIMIT: usize = 64;
 
-/// What a rule is evaluated against.
+/// The context in which a rule is evaluated.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct RuleInput<'i> {
     pub(crate) now: Seconds,
@@ -44,7 +44,7 @@ pub(crate) fn with_submatches<'n>(name: &'n str, submatches: &[String]) -> Cow<'
     Cow::Owned(expanded)
 }
 
-/// Collects the next moment at which a rule may change.
+/// The earliest future time at which a rule's result may change.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct NextChange(pub(crate) Option<Seconds>);
 
@@ -56,14 +56,14 @@ impl NextChange {
     }
 }
 
-/// Whether a rule holds at a moment, in seconds since 1970, where it is about no node, resource or operation.
+/// Whether a rule holds at `now` (seconds since 1970), without a node, resource or operation as context.
 #[must_use]
 pub fn rule_holds_at(rule: Element<'_>, now: u64) -> bool {
     let input = RuleInput { now: Seconds::try_from(now).unwrap_or(Seconds::MAX), ..RuleInput::default() };
     rule_holds(rule, &input, &mut NextChange::default(), 0)
 }
 
-/// Whether all `rule` children of an element hold (none at all holds).
+/// Whether any `rule` child of an element holds. True if there is none.
 pub(crate) fn holds(parent: Element<'_>, input: &RuleInput<'_>, next: &mut NextChange) -> bool {
     let mut rules = parent.children_named("rule").peekable();
     if rules.peek().is_none() {
@@ -72,7 +72,6 @@ pub(crate) fn holds(parent: Element<'_>, input: &RuleInput<'_>, next: &mut NextC
     rules.any(|rule| rule_holds(rule, input, next, 0))
 }
 
-/// Whether one rule holds.
 pub(crate) fn rule_holds(
     rule: Element<'_>,
     input: &RuleInput<'_>,
@@ -141,7 +140,7 @@ fn expression_holds(condition: Element<'_>, input: &RuleInput<'_>) -> bool {
     match operation {
         "defined" => return actual.is_some(),
         "not_defined" => return actual.is_none(),
-        // Nothing is compared with nothing.
+        // A comparison without a `value` never holds.
         _ if literal.is_none() => return false,
         _ => {}
     }
@@ -249,7 +248,8 @@ fn date_holds(condition: Element<'_>, input: &RuleInput<'_>, next: &mut NextChan
     }
 }
 
-/// The start and end of an `in_range` expression. `None` if a part cannot be read: that does not leave the range open.
+/// Returns the start and end of an `in_range` expression. Returns `None` if a part cannot be parsed, rather than leaving the
+/// range open.
 pub(crate) fn date_range(condition: Element<'_>, now: Seconds) -> Option<(Option<Seconds>, Option<Seconds>)> {
     let bound = |name: &str| match condition.attribute(name) {
         Some(text) => date::parse(text, now).map(Some),
@@ -263,7 +263,7 @@ pub(crate) fn date_range(condition: Element<'_>, now: Seconds) -> Option<(Option
     for text in units.into_iter().filter_map(|unit| length.attribute(unit)) {
         score::leading_integer(text)?;
     }
-    // Months count in the calendar of the start's own zone.
+    // Add months in the time zone of the start.
     let offset = condition.attribute("start").map_or(0, date::offset);
     Some((start, Some(duration(length).after(from + offset) - offset)))
 }
@@ -308,7 +308,7 @@ fn in_range(range: &str, value: i64) -> bool {
     let Some((low, high)) = range.split_once('-') else {
         return score::whole_integer(range.trim_end()) == Some(value);
     };
-    // An end that is left out is open; one that is no number makes the range void.
+    // A missing bound is open. A bound that is not a number matches no value.
     let holds = |end: &str, test: &dyn Fn(i64) -> bool| end.is_empty() || end.trim().parse().is_ok_and(test);
     range != "-" && holds(low, &|low| value >= low) && holds(high, &|high| value <= high)
 }

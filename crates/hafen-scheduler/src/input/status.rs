@@ -1,4 +1,4 @@
-//! The status section: what each node's history says about each resource.
+//! Reads the operation history in the status section, and matches it to resources.
 
 use std::ops::Bound;
 
@@ -12,8 +12,8 @@ use crate::ledger::Cause;
 use crate::model::{Cluster, NodeIndex, Requires, ResourceId, Role, Task, Variant};
 use crate::score;
 
-/// The attribute of a `node_state` that stands for the records of probes that found nothing: the IDs of primitives outside of
-/// clones, separated by spaces. Only a coordinator's own input has it.
+/// Attribute of a `node_state` that replaces the records of probes with the result "not running". It lists the IDs of primitives
+/// outside clones, separated by spaces. Only the coordinator's own input has it.
 pub const PROBED_ABSENT: &str = "hafen-probed-absent";
 
 impl<'a> Cluster<'a> {
@@ -24,11 +24,11 @@ impl<'a> Cluster<'a> {
             .flat_map(|status| status.children_named("node_state"))
             .filter_map(|state| Some((self.node_of_state(state)?, state)))
             .collect();
-        // Without fencing nothing is known of a node that is not online, so nothing runs there; but it may hold locks.
+        // Without fencing, an offline node is assumed to run no resources. Its history is still needed for shutdown locks.
         let all = self.properties.stonith || self.properties.shutdown_lock;
         let mut guesses = Guesses::default();
         self.find_remote_history();
-        // Whether a node without a cluster stack is up, the histories of other nodes tell. Each round reads at least one.
+        // Whether a remote or guest node is up depends on the histories of other nodes, so repeat until a round reads no more.
         for _ in 0..unread.len() {
             let before = unread.len();
             unread.retain(|&(node, state)| {
@@ -54,8 +54,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// A node without a cluster stack that is not listed, and whose state was not read, has no attribute but its kind: no rule
-    /// finds it by its name.
+    /// Removes all attributes except `#kind` from remote and guest nodes that are not in the `nodes` section and whose state was
+    /// not read. Rules then cannot match them by name.
     fn strip_unread_nodes(&mut self) {
         let nodes = self.document.root().child("configuration").and_then(|known| known.child("nodes"));
         let listed = |name: &str| {
@@ -85,7 +85,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// The resources in a list of IDs. It is usually sorted and nearly complete, so each one's successor is tried before a lookup.
+    /// Resolves a list of IDs. It is usually sorted and nearly complete, so the previous match's successor is tried before a
+    /// lookup.
     fn resources_listed(&self, ids: &str) -> Vec<ResourceId> {
         let from = |id: &str| self.by_id.range::<str, _>((Bound::Included(id), Bound::Unbounded));
         let mut rest = from("");
@@ -100,14 +101,14 @@ impl<'a> Cluster<'a> {
         ids.split_ascii_whitespace().filter_map(find).collect()
     }
 
-    /// Has the effect of a history with one probe that found nothing.
+    /// Has the same effect as a history with one probe that returned "not running".
     fn unpack_absence(&mut self, resource: ResourceId, node: NodeIndex) {
         let saved = std::mem::replace(&mut self.rsc_mut(resource).role, Role::Stopped);
         self.set_next_role(resource, Role::Unknown);
         self.finish_history(&NodeHistory::new(resource, node), saved);
     }
 
-    /// Concludes from a history. The resource keeps the highest role that it has on any node.
+    /// Applies a history that has been read. The resource keeps the highest role that it has on any node.
     fn finish_history(&mut self, history: &NodeHistory<'a>, role_elsewhere: Role) {
         self.settle_state(history);
         self.apply_target_role(history.resource);
@@ -145,8 +146,8 @@ impl<'a> Cluster<'a> {
         Some(resource)
     }
 
-    /// Notes which recurring operations history shows as running, and which of these shall be started afresh because their
-    /// failure has expired: not where the same history knows the operation by an older result.
+    /// Records the recurring operations that the history shows as active. Marks those with an expired failure for a restart,
+    /// unless the history has an older result of the same operation since the last start.
     fn note_active_operations(&mut self, history: &NodeHistory<'a>, operations: &[Record<'a>]) {
         let (resource, node) = (history.resource, history.node);
         if !self.node(node).online {
@@ -173,7 +174,7 @@ impl<'a> Cluster<'a> {
             let task = self.task(operation.task);
             let interval_ms = operation.interval_ms;
             self.input.0.active_recurring.insert((resource, node, task, interval_ms));
-            // Its action is older than all that will be decided.
+            // Create its action here, so that it precedes all actions created later.
             self.running_recurring(resource, node, task, interval_ms);
         }
     }
@@ -186,7 +187,8 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// The configured target role, where it limits anything: promotion is what happens anyway where it is possible.
+    /// Returns `target-role` if it restricts the resource. `Started` and `Promoted` give `None`, because they are the default
+    /// behavior.
     pub(crate) fn target_role(&self, resource: ResourceId) -> Option<Role> {
         match Role::parse(self.rsc(resource).meta.get("target-role")?)? {
             Role::Stopped => Some(Role::Stopped),
@@ -206,7 +208,7 @@ impl<'a> Cluster<'a> {
         }
         let limit = self.properties.shutdown_lock_limit_seconds;
         if limit > 0 && self.now > time.saturating_add(limit) {
-            // What the node knows of the resource need not be kept any longer.
+            // The lock has expired, so delete the resource's history on the node.
             self.resource_action(resource, Task::LrmDelete, Some(node), false);
             return;
         }
@@ -215,10 +217,10 @@ impl<'a> Cluster<'a> {
         resource.lock_time = time;
     }
 
-    /// The resource that a history record is about; instances of anonymous clones are matched by where they run.
+    /// Returns the resource that a history belongs to. Instances of anonymous clones are matched by node.
     fn resource_of_record(&mut self, node: NodeIndex, id: &str, guess: &mut Guess) -> Option<ResourceId> {
         let found = match self.recorded_name(id, guess) {
-            // It is no longer what it was: what history says is about a resource that is gone.
+            // The ID names a group, clone or bundle, so the history belongs to a removed primitive.
             Some(found) if self.rsc(found).variant != Variant::Primitive => return None,
             Some(found) => found,
             None => {
@@ -247,8 +249,8 @@ impl<'a> Cluster<'a> {
         Some(found)
     }
 
-    /// The member of an instance of an anonymous clone that a history is about: of the one that is known to be on the node,
-    /// else of the first that is nowhere.
+    /// Picks the primitive of an anonymous clone for a history on `node`: from the instance known to be on that node, else from
+    /// the first inactive instance, else from a new one.
     fn instance_for(&mut self, clone: ResourceId, node: NodeIndex, base: &str) -> Option<ResourceId> {
         let mut inactive: Option<ResourceId> = None;
         let mut taken = false;
@@ -261,7 +263,7 @@ impl<'a> Cluster<'a> {
                         active = Some(member);
                         break;
                     }
-                    // Several histories of one anonymous clone on a node: of a time when it was globally unique.
+                    // The node has several histories of this clone, left from when it was globally unique.
                     taken = true;
                 }
                 Some(_) => {}
@@ -275,9 +277,10 @@ impl<'a> Cluster<'a> {
         }
         let mut found = active.or(if taken { None } else { inactive });
         if let Some(member) = found {
-            // Instances that need no fencing start elsewhere while a lost node may still run some: such count as extra.
+            // Instances that need no fencing may start elsewhere while a lost node still runs one, so count that one as an extra
+            // instance.
             let fenced_first = matches!(self.rsc(member).requires, Requires::Fencing | Requires::Unfencing);
-            // A guest is always fenced first, by stopping its machine.
+            // A guest node is always fenced first, by stopping its VM.
             let lost = (self.node(node).unclean || !self.node(node).online) && !self.node(node).guest;
             if !fenced_first && lost && !self.is_everywhere(clone) {
                 found = None;
@@ -292,7 +295,7 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    /// Where any part of an instance is active, or has something to do.
+    /// Returns a node where any part of an instance is active or has a pending operation.
     fn known_place(&self, instance: ResourceId) -> Option<NodeIndex> {
         self.family(instance).into_iter().find_map(|member| {
             let known = self.rsc(member);
@@ -306,7 +309,7 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    /// Whether a clone may have an instance on each node.
+    /// Whether `clone-max` equals the number of nodes.
     fn is_everywhere(&self, clone: ResourceId) -> bool {
         let nodes = self.nodes.iter().filter(|node| !node.ping && !node.latent).count();
         self.rsc(clone)
@@ -315,7 +318,7 @@ impl<'a> Cluster<'a> {
             .is_some_and(|options| usize::try_from(options.max).unwrap_or(0) == nodes)
     }
 
-    /// A resource that only history knows.
+    /// Adds an orphan: a resource that has a history but no configuration.
     fn adopt_orphan(&mut self, id: &str, record: Element<'a>) -> Option<ResourceId> {
         let class = record.attribute("class")?;
         let type_ = record.attribute("type")?;
@@ -326,7 +329,7 @@ impl<'a> Cluster<'a> {
             record.attribute("provider").filter(|provider| !provider.is_empty()).map(str::to_owned);
         resource.orphan = true;
         resource.stonith_device = class == "stonith";
-        // What is left of one can still fence.
+        // An orphaned fence device can still fence.
         self.input.0.have_stonith_devices |= class == "stonith";
         self.add_meta(&mut resource);
         let handle = self.add_resource(resource);

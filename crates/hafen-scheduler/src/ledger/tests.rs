@@ -1,4 +1,4 @@
-//! That the ledger tells the scores: at each moment at which they are shown, and at the end.
+//! Tests that replaying the ledger gives the scores, whenever they are reported and at the end.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! What-if for the remote nodes and guest nodes that have joined. Their state is that of their connection.
+//! Simulates the loss and return of joined remote nodes and guest nodes, by changing the state of their connections.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,12 +19,12 @@ pub(crate) fn is_managed(cib: &Cib, name: &str) -> bool {
     managed_states(cib).any(|state| state.attribute("uname") == Some(name))
 }
 
-/// The guest nodes whose machines run on a host.
+/// Returns the managed guest nodes that run on a host.
 pub(crate) fn guests_on(cib: &Cib, host: &str) -> Vec<String> {
     if managed_states(cib).next().is_none() {
         return Vec::new();
     }
-    // Where something runs does not depend on the time.
+    // Current locations do not depend on the time.
     let cluster = run::unpack(cib, 0, Options::default());
     let guests = cluster.node_indices().filter(|node| cluster.node(*node).link.is_managed);
     let there =
@@ -32,7 +32,7 @@ pub(crate) fn guests_on(cib: &Cib, host: &str) -> Vec<String> {
     there.map(|node| cluster.node(node).uname.clone()).collect()
 }
 
-/// The resource that a guest node is inside of: a machine, or a bundle's container.
+/// Returns the ID of a guest node's VM or bundle container.
 fn machine_of(cib: &Cib, name: &str) -> Option<String> {
     let has_it = |replica: &Replica| replica.inside.as_ref().is_some_and(|inside| inside.node == name);
     let container = || replicas(cib).into_iter().find(has_it).map(|replica| replica.container);
@@ -46,7 +46,7 @@ fn with_role(cib: &mut Cib, resource: &str, value: &'static str) {
     }
 }
 
-/// It is known what runs on a node: nobody has to ask it, or fence it, first.
+/// Marks the state of a node's resources as known, so that the node need not be probed or fenced first.
 fn end_doubt(cib: &mut Cib, name: &str) {
     let state = managed_states(cib).find(|state| state.attribute("uname") == Some(name)).map(Element::node);
     if let Some(state) = state {
@@ -54,7 +54,7 @@ fn end_doubt(cib: &mut Cib, name: &str) {
     }
 }
 
-/// A node is off. A remote node stays so; the machine of a guest node may start again.
+/// Simulates that a node is powered off. A remote node stays off, while a guest node's VM may start again.
 pub(super) fn switch_off(cib: &mut Cib, name: &str) {
     let machine = machine_of(cib, name);
     let mut void: Vec<NodeId> = Vec::new();
@@ -77,14 +77,15 @@ pub(super) fn switch_off(cib: &mut Cib, name: &str) {
     }
 }
 
-/// A copy in which the remote nodes that are offline stay so. A plan expects every connection to succeed, and would count on them.
+/// Returns a copy in which offline remote nodes stay offline. A plan assumes that every connection succeeds, and would otherwise
+/// rely on them.
 pub(crate) fn without_offline_remotes(cib: &Cib) -> Cib {
     let mut changed = cib.clone();
     let is_offline = |state: &Element<'_>| {
         state.attribute("in_ccm") == Some("false") && state.attribute(MANAGED) != Some(DOUBTED)
     };
     for name in managed_states(cib).filter(is_offline).filter_map(|state| state.attribute("uname")) {
-        // The connection to a guest node is not configured, and comes with its machine.
+        // A guest node's connection is not a configured resource. It follows its VM.
         if cib.resource(name).is_some() {
             with_role(&mut changed, name, "Stopped");
         }
@@ -92,7 +93,7 @@ pub(crate) fn without_offline_remotes(cib: &Cib) -> Cib {
     changed
 }
 
-/// Nothing keeps the cluster from connecting to a node.
+/// Lets the cluster reconnect to a node: cleans up its connection and VM, and sets `target-role=Started`.
 pub(crate) fn bring_back(cib: &mut Cib, name: &str) {
     let machine = machine_of(cib, name);
     let hosts: BTreeSet<String> =
@@ -106,8 +107,8 @@ pub(crate) fn bring_back(cib: &mut Cib, name: &str) {
     with_role(cib, machine.as_deref().unwrap_or(name), "Started");
 }
 
-/// What would run on these remote nodes and guest nodes if they were online: each resource's id with its node. `now` is in seconds
-/// since 1970.
+/// Returns the resources that would run on these remote and guest nodes if they were online, as a map from resource ID to node.
+/// `now` is in seconds since 1970.
 #[must_use]
 pub fn planned_on_return(cib: &Cib, now: u64, nodes: &[&str]) -> BTreeMap<String, String> {
     let mut changed = cib.clone();

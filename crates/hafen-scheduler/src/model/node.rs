@@ -1,4 +1,4 @@
-//! A node, in parts by the phase that writes them.
+//! The model of a node, split by the phase that writes each part.
 
 use std::ops::Deref;
 
@@ -7,7 +7,7 @@ use crate::input::failures::FailuresByName;
 use crate::input::nvpairs::Values;
 use crate::{assign, input};
 
-/// A host, or a node without a cluster stack. It reads as its facts.
+/// A host, remote node or guest node. Dereferences to its [`NodeFacts`].
 #[derive(Clone, Debug)]
 pub struct Node {
     pub(crate) facts: input::Sealed<NodeFacts>,
@@ -23,32 +23,32 @@ impl Deref for Node {
     }
 }
 
-/// What the assignment has given to a node.
+/// The resources assigned to a node, and its remaining capacity.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Usage {
-    /// The capacity that is left.
+    /// Remaining capacity.
     pub(crate) utilization: Amounts,
-    /// How many resources run, or are planned to run, here; breaks ties.
+    /// Number of resources assigned here. Breaks ties.
     pub(crate) load: u32,
     pub(crate) assigned: Vec<ResourceId>,
 }
 
-/// What the input says of a node.
+/// A node's configuration and state.
 #[derive(Clone, Debug, Default)]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts of a node's state")]
 pub struct NodeFacts {
     pub id: String,
     pub uname: String,
     pub ping: bool,
-    /// It has no cluster stack: a member speaks for it.
+    /// Whether it is a remote or guest node, which runs no cluster stack and is reached through a member.
     pub remote: bool,
-    /// Likewise, and it is inside of a machine or container that the cluster runs.
+    /// Whether it is a guest node, inside a VM or container that the cluster runs.
     pub guest: bool,
-    /// That container is a bundle's.
+    /// Whether it is the guest node of a bundle.
     pub(crate) bundled: bool,
-    /// Nothing that was read so far has made it a node.
+    /// Whether it is only a placeholder, because its bundle or connection has not been read yet.
     pub latent: bool,
-    /// It has no cluster stack, and this run decides nothing for such nodes.
+    /// Whether it is an unjoined remote or guest node, which this run does not schedule.
     pub(crate) left_alone: bool,
     pub(crate) link: Remote,
     pub online: bool,
@@ -64,39 +64,39 @@ pub struct NodeFacts {
     pub(crate) unpacked: bool,
     pub(crate) fence_reason: Option<String>,
     pub(crate) health: i32,
-    /// What everything prefers the node by, from the start.
+    /// Initial score of every resource on this node.
     pub(crate) score: i32,
     /// Permanent, transient and built-in (`#uname`) attributes.
     pub attributes: Values,
     pub failures: FailuresByName,
     pub running: Vec<ResourceId>,
-    /// The priorities of what is active here and has not failed, all together.
+    /// Sum of the priorities of the resources that are active here and have not failed.
     pub(crate) priority: i32,
 }
 
-/// What is known of a node without a cluster stack.
+/// State of a remote or guest node.
 #[derive(Clone, Copy, Debug, Default)]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts of a node's state")]
 pub(crate) struct Remote {
-    /// The running cluster manages it: it has joined.
+    /// Whether the node has joined, so that the running cluster manages it.
     pub(crate) is_managed: bool,
-    /// And does not know what runs there.
+    /// Whether the node has joined but the state of its resources is unknown.
     pub(crate) is_doubted: bool,
-    /// The resource that connects to it, which has its name.
+    /// The connection resource, which has the node's name.
     pub(crate) connection: Option<ResourceId>,
-    /// It has to be switched off before it counts as empty.
+    /// Whether the node must be fenced before its resources count as stopped.
     pub(crate) needs_reset: bool,
-    /// It was fenced, and has not been connected since.
+    /// Whether the node was fenced and has not been connected since.
     pub(crate) was_fenced: bool,
-    /// Something failed inside of it, for which its bundle's container restarts.
+    /// Whether its bundle container must restart because of a failure inside.
     pub(crate) restarts: bool,
-    /// It was told that it is in maintenance.
+    /// Whether the node has been notified that it is in maintenance.
     pub(crate) knows_maintenance: bool,
     pub(crate) is_not_probed: bool,
 }
 
 impl NodeFacts {
-    /// Whether resources may run here at all (`standby`, shutting down, lost and similar say no).
+    /// Whether the node can run resources at all: it is online, and not in standby, shutting down, unclean or similar.
     pub(crate) fn available(&self) -> bool {
         let ready = self.online && !self.shutdown && !self.unclean;
         ready && !self.standby && !self.maintenance && !self.pending && !self.left_alone

@@ -1,4 +1,4 @@
-//! A resource, in parts by the phase that writes them.
+//! The model of a resource, split by the phase that writes each part.
 
 use std::collections::BTreeSet;
 use std::ops::Deref;
@@ -9,7 +9,7 @@ use super::{ActionId, Amounts, NodeIndex, ResourceId, Role};
 use crate::input::nvpairs::Values;
 use crate::{actions, assign, input};
 
-/// A primitive, group, clone or bundle, or a part of one. It reads as its facts.
+/// A primitive, group, clone or bundle, or a part of one. Dereferences to its [`Facts`].
 #[derive(Clone, Debug)]
 pub struct Resource<'a> {
     pub(crate) facts: input::Sealed<Facts<'a>>,
@@ -27,7 +27,7 @@ impl<'a> Deref for Resource<'a> {
     }
 }
 
-/// Where a resource is to run and in which role, and how far that is decided.
+/// A resource's assignment: its scores, node and next role, and the progress of the decision.
 #[derive(Clone, Debug, Default)]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts of a decision")]
 pub struct Placing {
@@ -36,21 +36,21 @@ pub struct Placing {
     pub(crate) provisional: bool,
     pub(crate) assigning: bool,
     pub(crate) assigned_to: Option<NodeIndex>,
-    /// The score that it had where it was assigned.
+    /// The score on the assigned node.
     pub(crate) assigned_score: i32,
-    /// Its wishes are just being taken in, so do not go round in a circle.
+    /// Set while its colocation preferences are being merged, to prevent endless recursion.
     pub(crate) merged: bool,
-    /// What an instance's agent, constraints and colocations say about promoting it.
+    /// An instance's promotion score, from its agent, constraints and colocations.
     pub(crate) promotion_priority: i32,
-    /// An instance's standing among those that may be promoted.
+    /// Sort key that ranks an instance among the candidates for promotion.
     pub(crate) promotion_index: i32,
-    /// Whether a promotable clone has taken in the promotion scores.
+    /// Whether a promotable clone has added the promotion scores.
     pub(crate) promotion_scores_added: bool,
-    /// Its instances are placed, and their roles are being chosen or were.
+    /// Whether a clone's instances are assigned and the choice of their roles has begun.
     pub(crate) chooses_roles: bool,
 }
 
-/// Where probes of a resource are allowed.
+/// The `resource-discovery` setting, which controls where a resource is probed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Discovery {
     #[default]
@@ -59,7 +59,7 @@ pub(crate) enum Discovery {
     Exclusive,
 }
 
-/// A resource's standing on a node.
+/// A resource's score and discovery setting on one node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Weight {
     pub(crate) score: i32,
@@ -68,7 +68,6 @@ pub struct Weight {
     pub(crate) discovery: Discovery,
 }
 
-/// What kind of thing a resource is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Variant {
     Primitive,
@@ -77,7 +76,7 @@ pub enum Variant {
     Bundle,
 }
 
-/// One container of a bundle, with what belongs to it.
+/// One container of a bundle, with its related resources.
 #[derive(Clone, Debug)]
 pub struct Replica {
     pub container: ResourceId,
@@ -97,7 +96,7 @@ impl Replica {
     }
 }
 
-/// What to do with a resource that is active in several places.
+/// The `multiple-active` setting.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Recovery {
     #[default]
@@ -118,14 +117,14 @@ pub struct CloneOptions {
     pub(crate) promoted_node_max: i32,
     pub(crate) promotable: bool,
     pub(crate) unique: bool,
-    /// It was to be unique, but has a part whose agent can only be cloned anonymously.
+    /// Whether the clone is configured as unique, but has a part whose agent can only be cloned anonymously.
     pub(crate) forced_anonymous: bool,
     pub(crate) notify: bool,
     pub(crate) ordered: bool,
     pub(crate) interleave: bool,
 }
 
-/// What an action waits for before it may run.
+/// The `requires` setting: the precondition for starting a resource.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Requires {
     Nothing,
@@ -135,7 +134,7 @@ pub(crate) enum Requires {
     Unfencing,
 }
 
-/// What the input says of a resource.
+/// A resource's configuration and state.
 #[derive(Clone, Debug)]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts of a resource's state")]
 pub struct Facts<'a> {
@@ -150,16 +149,16 @@ pub struct Facts<'a> {
     /// The bundle that has it among its children.
     pub bundle: Option<ResourceId>,
     pub replicas: Vec<Replica>,
-    /// The parameters of a primitive that has no element of its own: `element` only implies it.
+    /// The parameters of an implied primitive, which has no XML of its own. `element` is then the element that implies it.
     pub(crate) implied: Option<Values>,
-    /// The node without a cluster stack that it connects to.
+    /// For a connection resource, its remote or guest node.
     pub(crate) connects: Option<NodeIndex>,
-    /// After a failure it connects again only when `reconnect_interval` has passed.
+    /// Whether a failed connection waits for `reconnect_interval` before it is retried.
     pub(crate) reconnects_later: bool,
     pub children: Vec<ResourceId>,
-    /// What it runs inside of (the meta attribute `container`).
+    /// The resource that this one runs inside (the meta attribute `container`).
     pub(crate) container: Option<ResourceId>,
-    /// What runs inside of it.
+    /// The resources whose `container` is this one.
     pub(crate) fillers: Vec<ResourceId>,
     pub class: String,
     pub provider: Option<String>,
@@ -172,9 +171,9 @@ pub struct Facts<'a> {
     pub unique: bool,
     pub(crate) notify: bool,
     pub managed: bool,
-    /// Nothing is done about it, because of nodes that are not managed (`input/left_alone.rs`).
+    /// Whether it is left alone because of an unjoined node (`input/left_alone.rs`).
     pub(crate) left_alone: bool,
-    /// The machine that the node is to which this connects.
+    /// For the connection to a guest node, the ID of the VM.
     pub guest_of: Option<String>,
     pub blocked: bool,
     pub maintenance: bool,
@@ -201,9 +200,9 @@ pub struct Facts<'a> {
     pub(crate) migration_target: Option<NodeIndex>,
     pub(crate) pending_task: Option<(String, NodeIndex)>,
     pub known_on: BTreeSet<NodeIndex>,
-    /// The colocations in which it is the dependent, as they are to be applied.
+    /// The colocations in which it is the dependent, in the order in which they are applied.
     pub this_with: Vec<usize>,
-    /// The colocations in which it is the primary, likewise.
+    /// The colocations in which it is the primary, in the order in which they are applied.
     pub with_this: Vec<usize>,
     pub locations: Vec<usize>,
     pub(crate) tickets: Vec<usize>,
@@ -213,7 +212,7 @@ pub struct Facts<'a> {
 }
 
 impl Facts<'_> {
-    /// Whether its agent is the one that connects to nodes without a cluster stack.
+    /// Whether its agent is `ocf:pacemaker:remote`.
     #[must_use]
     pub fn is_connection(&self) -> bool {
         self.type_ == "remote" && self.class == "ocf" && self.provider.as_deref() == Some("pacemaker")
@@ -223,13 +222,13 @@ impl Facts<'_> {
 /// A configured operation of a resource.
 #[derive(Clone, Debug)]
 pub struct Operation<'a> {
-    /// An implied resource's operations have none.
+    /// `None` for an operation of an implied resource.
     pub(crate) element: Option<Element<'a>>,
     pub(crate) implied_timeout: Option<String>,
     pub name: String,
     pub interval_ms: u64,
     pub(crate) enabled: bool,
     pub(crate) role: Option<Role>,
-    /// Another operation of the resource has the same name and interval: which one is meant nobody knows.
+    /// Whether another operation of the resource has the same name and interval.
     pub(crate) ambiguous: bool,
 }

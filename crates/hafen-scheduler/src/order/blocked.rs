@@ -1,12 +1,12 @@
-//! What cannot start keeps those from starting that must be with it.
+//! Blocks the mandatory colocation dependents of a resource that cannot start.
 
 use crate::actions::Reason;
 use crate::model::{ActionId, Cluster, ResourceId, Role, Task};
 use crate::score::INFINITY;
 
 impl Cluster<'_> {
-    /// Blocks the starts of everything that must be with a resource which cannot start (or be promoted) anywhere, and of
-    /// what must be with that.
+    /// If a resource cannot start (or be promoted) anywhere, blocks the starts or promotions of its mandatory colocation
+    /// dependents, transitively.
     pub(super) fn block_colocation_dependents(&mut self, action: ActionId) {
         let mut open = vec![action];
         while let Some(action) = open.pop() {
@@ -18,7 +18,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// What cannot happen because an action cannot.
+    /// Returns the dependents' tasks that an unrunnable start or promote blocks.
     fn blocked_with(&mut self, action: ActionId) -> Vec<(ResourceId, Task)> {
         let known = self.act(action);
         if known.runnable || !matches!(known.task, Task::Start | Task::Promote) {
@@ -27,7 +27,7 @@ impl Cluster<'_> {
         let Some(resource) = known.resource else { return Vec::new() };
         let task = known.task;
         let top = self.outermost(resource);
-        // As long as a part can, the whole is not given up.
+        // Dependents are blocked only if the action is unrunnable for every child.
         for &child in &self.rsc(top).children {
             let part = self.first_action(child, task, None);
             if part.is_none_or(|part| self.act(part).runnable) {
@@ -58,7 +58,7 @@ impl Cluster<'_> {
                 self.set_runnable(action, false);
                 self.give_reason(action, Reason::Colocation(why), false);
                 open.push(action);
-                // It is looked at before the next part is blocked. What comes after it learns of it when its turn comes.
+                // Update this action before the next part is blocked. Its successors are updated in their own turn.
                 let mark = self.relations.worklist.mark();
                 self.look_again_at(action);
                 self.look_now(mark);

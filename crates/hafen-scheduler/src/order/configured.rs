@@ -1,4 +1,4 @@
-//! `rsc_order`: from the configuration to relations.
+//! Converts `rsc_order` constraints to relations.
 
 use hafen_cib::xml::Element;
 
@@ -11,7 +11,7 @@ use crate::input::constraints::Set;
 use crate::model::{ActionId, Cluster, ResourceId, Task};
 use crate::score;
 
-/// How strict an order is.
+/// The `kind` of an order constraint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
     Optional,
@@ -19,7 +19,7 @@ enum Kind {
     Serialize,
 }
 
-/// Whether the reverse holds when things stop.
+/// Whether an order also applies in reverse. `Inverse` is the reverse half of a symmetric order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Symmetry {
     Asymmetric,
@@ -43,7 +43,8 @@ impl<'a> Cluster<'a> {
             return;
         };
         let first_action = element.attribute("first-action").unwrap_or("start");
-        // A tag makes both sides sets: each has its own task, and any number of a clone's instances will do for neither.
+        // A tag or template turns both sides into sets. Then `then-action` does not default to `first-action`, and no minimum of
+        // clone instances applies.
         let tagged = [first, then].iter().any(|name| self.find_configured(name).is_none());
         let default = if tagged { "start" } else { first_action };
         let then_action = element.attribute("then-action").unwrap_or(default);
@@ -112,7 +113,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// How many instances of a clone are enough (`clone-min`, or one without `require-all`); 0: all of them.
+    /// Returns how many instances of a clone suffice: `clone-min`, or 1 with `require-all=false`. 0 means all.
     fn needed_instances(&self, first: ResourceId, require_all: Option<bool>) -> i32 {
         match &self.rsc(first).clone {
             None => 0,
@@ -121,7 +122,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Then waits until a number of the first clone's instances can be there.
+    /// Orders `then` after at least `minimum` runnable instances of the clone `first`.
     fn order_minimum(&mut self, first: Side, then: Side, flags: u32, minimum: i32, id: &str) {
         let pseudo_action = self.some_of(&format!("clone-one-or-more:{id}"), minimum);
         for instance in self.instances(first.0).collect::<Vec<_>>() {
@@ -134,7 +135,7 @@ impl<'a> Cluster<'a> {
         self.order(End::Action(pseudo_action), End::Task(then.0, then.1), flags | UNRUNNABLE_FIRST_BLOCKS);
     }
 
-    /// A pseudo-action that is possible when a number of the actions before it are.
+    /// Creates a pseudo-action that is runnable if at least `minimum` of its predecessors are.
     fn some_of(&mut self, name: &str, minimum: i32) -> ActionId {
         let pseudo_action = self.one_or_more(name);
         let links = self.links_mut(pseudo_action);
@@ -145,7 +146,7 @@ impl<'a> Cluster<'a> {
 
     fn unpack_order_sets(&mut self, element: Element<'a>, id: &str, kind: Kind, symmetry: Symmetry) {
         let mut sets = self.sets(element, id);
-        // A set that names what does not exist says nothing, nor does any after it.
+        // A set that names a missing resource is ignored, and so are all sets after it.
         if let Some(at) = sets.iter().position(|set| !set.complete) {
             sets.truncate(at);
         }
@@ -187,7 +188,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// No two members of a set, or of a tag, do a task at the same time.
+    /// Prevents any two members of a set or tag from running a task at the same time.
     fn serialize(&mut self, members: &[ResourceId], task: Task) {
         for (at, &first) in members.iter().enumerate() {
             for &then in &members[at + 1..] {
@@ -196,7 +197,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// Relates two sets; for the inverse the later one comes as the first argument.
+    /// Orders two sets. For the inverse order, the later set is passed as `one`.
     fn order_between(&mut self, one: &Set<'a>, other: &Set<'a>, kind: Kind, symmetry: Symmetry) {
         let inverted = symmetry == Symmetry::Inverse;
         let task = |set: &Set<'a>| {
@@ -205,15 +206,15 @@ impl<'a> Cluster<'a> {
         };
         let (Some(first_task), Some(then_task)) = (task(one), task(other)) else { return };
         let flags = forward(kind, first_task, symmetry);
-        // One of several is enough on the way up only: each of them has to wait until what needed one is down.
+        // `require-all=false` applies only to starts and promotions. On the way down, every member waits for the dependents.
         let goes_up = matches!(first_task, Task::Start | Task::Promote);
         let require_all = one.element.attribute("require-all").and_then(hafen_cib::values::parse_boolean);
         if goes_up && require_all == Some(false) {
             self.order_one_or_more(one, other, (first_task, then_task), flags);
             return;
         }
-        // Of members one after the other only the outermost touches the other set; but only where that is said: members
-        // are one after the other when nothing is said, too, and then each of them touches it.
+        // With an explicit `sequential=true`, only the adjacent member is ordered with the other set. Without the attribute a set
+        // is sequential too, but all its members are ordered with the other set.
         let said = |set: &Set<'a>| {
             set.element.attribute("sequential").and_then(hafen_cib::values::parse_boolean) == Some(true)
         };
@@ -287,7 +288,8 @@ fn inverse(task: Task) -> Option<Task> {
     }
 }
 
-/// The relation that an order means, with a given task before it: only what brings something up holds up what waits for it.
+/// Returns the relation flags of an order whose first task is `first`. In a symmetric order, only an unrunnable start or promote
+/// blocks the other action.
 fn forward(kind: Kind, first: Task, symmetry: Symmetry) -> u32 {
     match (kind, symmetry) {
         (Kind::Optional, _) => ORDERED,

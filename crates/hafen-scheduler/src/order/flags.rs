@@ -1,10 +1,9 @@
-//! What an action will be, as the other end of a relation sees it: for the pseudo-actions of groups and clones that follows from
-//! their parts.
+//! Computes whether an action is optional and runnable, as seen from the other end of a relation. The pseudo-actions of groups
+//! and clones derive this from their members.
 
 use crate::actions::Key;
 use crate::model::{ActionId, Cluster, NodeIndex, ResourceId, Task, Variant};
 
-/// Whether an action need not happen, and whether it can.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Flags {
     pub(crate) optional: bool,
@@ -12,8 +11,8 @@ pub(crate) struct Flags {
 }
 
 impl Cluster<'_> {
-    /// An action's flags for a relation with something on `node`. A clone's pseudo-action is judged for that node alone, but it is
-    /// possible there if it is possible anywhere.
+    /// Returns an action's flags for a relation with an action on `node`. A clone's pseudo-action is evaluated for that node
+    /// only, but counts as runnable if it is runnable on any node.
     pub(super) fn flags_for_relation(&mut self, action: ActionId, node: Option<NodeIndex>) -> Flags {
         let all = self.flags_of(action, None);
         let known = self.act(action);
@@ -25,7 +24,8 @@ impl Cluster<'_> {
         Flags { optional: here.optional, runnable: here.runnable || all.runnable }
     }
 
-    /// An action's flags. Those of a pseudo-action are the sum of its parts'; what it learns of them stays with it.
+    /// Returns an action's flags. For a pseudo-action, combines the flags of the members' actions, and updates the pseudo-action
+    /// to match.
     pub(super) fn flags_of(&mut self, action: ActionId, node: Option<NodeIndex>) -> Flags {
         let known = self.act(action);
         let own = Flags { optional: known.optional, runnable: known.runnable };
@@ -35,7 +35,7 @@ impl Cluster<'_> {
             Variant::Group => self.group_flags(action, resource, node),
             Variant::Clone => self.clone_flags(action, resource, node),
             Variant::Bundle => {
-                // Containers start and stop; what runs inside changes roles.
+                // Starts and stops concern the containers. Role changes concern the primitive inside.
                 let of_roles = matches!(self.original_task(action), Task::Promote | Task::Demote);
                 let parts = self.bundled_clone(resource).filter(|_| of_roles).unwrap_or(resource);
                 self.clone_flags(action, parts, node)
@@ -46,7 +46,7 @@ impl Cluster<'_> {
     fn group_flags(&mut self, action: ActionId, group: ResourceId, node: Option<NodeIndex>) -> Flags {
         let mut flags = Flags { optional: true, runnable: true };
         let task = self.original_task(action);
-        // What ends a task cannot happen when a part of the task cannot; what begins it can.
+        // An unrunnable member action makes the closing pseudo-action unrunnable, but not the opening one.
         let ends = self.act(action).task != task;
         for at in 0..self.rsc(group).children.len() {
             let member = self.rsc(group).children[at];
@@ -75,7 +75,7 @@ impl Cluster<'_> {
         let mut any_runnable = false;
         for at in 0.. {
             let Some(instance) = self.instance_at(clone, at) else { break };
-            // A group's pseudo-actions are on no node, and it has one of its own for the end of a task.
+            // A group's pseudo-actions have no node, and the group has its own closing pseudo-action for each task.
             let is_group = self.rsc(instance).variant == Variant::Group;
             let own_node = node.filter(|_| !is_group);
             let task = if is_group { self.named_task(action) } else { task };
@@ -96,12 +96,12 @@ impl Cluster<'_> {
         flags
     }
 
-    /// The task of the parts that a pseudo-action, or a notification, stands for.
+    /// Returns the members' task that a pseudo-action or notification represents.
     pub(crate) fn original_task(&self, action: ActionId) -> Task {
         self.named_task(action).of_members()
     }
 
-    /// An action's task; of a notification, the one that it is about.
+    /// Returns an action's task. For a notification, returns the task that it announces.
     pub(crate) fn named_task(&self, action: ActionId) -> Task {
         let known = self.act(action);
         match known.key {
@@ -110,7 +110,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// The newest of a resource's actions with a task: on a node, where one is named.
+    /// Returns a resource's newest action with a task, restricted to `node` if that is given.
     pub(crate) fn first_action(
         &self,
         resource: ResourceId,
@@ -123,8 +123,8 @@ impl Cluster<'_> {
         })
     }
 
-    /// The action of which one waits when it waits for `first`: something made of parts has to be through with all of
-    /// them, and with telling them.
+    /// Returns the action to wait for instead of `first`. For a group, clone or bundle, that is the pseudo-action that closes the
+    /// task, or the one that confirms its notifications.
     pub(crate) fn remapped_first(&self, first: ActionId) -> ActionId {
         let known = self.act(first);
         let Some(resource) = known.resource else { return first };
@@ -142,7 +142,7 @@ impl Cluster<'_> {
         };
         let find = |key: Key| resource.actions.iter().rev().copied().find(|action| fits(&key, action));
         let told = Key::Notify("confirmed-post", end);
-        // Only its clone tells, so a bundle that says `notify` itself is waited for at the beginning of its change.
+        // Only a bundle's clone sends notifications, so a bundle with its own `notify` keeps the opening pseudo-action.
         if resource.variant == Variant::Bundle && resource.notify {
             return first;
         }

@@ -1,4 +1,4 @@
-//! Relations between clones that interleave: each instance waits only for its neighbour on the same node.
+//! Relations between interleaved clones. Each instance waits only for the other clone's instance on the same node.
 
 use super::relation::UNRUNNABLE_FIRST_BLOCKS;
 use super::update::Changed;
@@ -16,7 +16,7 @@ impl Cluster<'_> {
         {
             return false;
         }
-        // Which side waits for its neighbour is the side that has to: before something goes down, that is the first.
+        // The dependent clone's `interleave` decides. Before a stop or demote, the dependent is `first`.
         let down = matches!(self.named_task(then), Task::Stop | Task::Demote);
         let decides = if down { first_resource } else { then_resource };
         self.rsc(decides).clone.as_ref().is_some_and(|options| options.interleave)
@@ -40,8 +40,8 @@ impl Cluster<'_> {
         };
         let current = self.goes_down(first);
         let (first_task, then_task) = (self.original_task(first), self.act(then).task);
-        // Of bundles, what is waited for is the service inside, unless it is a stop. What waits is the container, unless it is a
-        // change of roles.
+        // In a bundle, `first` is the action of the primitive inside, unless it is a stop. `then` is the container's action,
+        // unless it is a role change.
         let first_inside = first_task != Task::Stop;
         let then_inside = matches!(then_task.of_members(), Task::Promote | Task::Demote);
         for at in 0.. {
@@ -75,7 +75,7 @@ impl Cluster<'_> {
         changed
     }
 
-    /// An action of an instance; of a bundle's container, perhaps that of what runs `inside`.
+    /// Returns an instance's action. With `inside`, a bundle's container gives the action of the primitive in it.
     fn instance_action(
         &self,
         instance: ResourceId,
@@ -87,8 +87,8 @@ impl Cluster<'_> {
         self.first_action(owner, task, node.filter(|_| owner == instance))
     }
 
-    /// The instance of a clone that is where a resource is, or may be: on its node now (`current`) or later; where it is
-    /// nowhere yet, on the best of the nodes that it may have.
+    /// Returns the instance of a clone that shares a resource's node: its current node if `current`, otherwise its assigned one.
+    /// If the resource has no single node, its allowed nodes are tried, best first.
     pub(crate) fn compatible_instance(
         &self,
         resource: ResourceId,
@@ -97,7 +97,7 @@ impl Cluster<'_> {
         current: bool,
     ) -> Option<ResourceId> {
         if let Some(node) = self.single_place(resource, current) {
-            // What runs inside of a container is beside the other containers of its host.
+            // A resource inside a container pairs with the other bundle's container on the same host.
             let beside_containers = self.node(node).bundled && self.rsc(clone).variant == Variant::Bundle;
             let node = if beside_containers { self.host_of(node, current)? } else { node };
             return self.instance_on(clone, node, role, current);
@@ -107,7 +107,7 @@ impl Cluster<'_> {
             .find_map(|node| self.instance_on(clone, node, role, current))
     }
 
-    /// The one node where a resource (with all its parts) is, or will be.
+    /// Returns the current or assigned node of a resource, or `None` if its parts are on no node or on several.
     fn single_place(&self, resource: ResourceId, current: bool) -> Option<NodeIndex> {
         let mut place = None;
         for member in self.family(resource) {
@@ -142,7 +142,7 @@ impl Cluster<'_> {
         })
     }
 
-    /// The role in which a resource is, or will be: of several parts, the highest.
+    /// Returns a resource's current or next role. For several parts, returns the highest.
     pub(crate) fn state_of(&self, resource: ResourceId, current: bool) -> Role {
         let roles = self.family(resource).into_iter().filter_map(|member| {
             let known = self.rsc(member);
@@ -151,7 +151,8 @@ impl Cluster<'_> {
         roles.max().unwrap_or_default()
     }
 
-    /// An instance without the neighbour that it needs must not come up; it may always go down.
+    /// Unassigns an instance that lacks its required partner instance, so that it does not start. Stops and demotes are never
+    /// held back. Returns whether anything changed.
     fn hold_back(&mut self, instance: ResourceId, kind: u32, current: bool) -> bool {
         if current || kind & UNRUNNABLE_FIRST_BLOCKS == 0 {
             return false;

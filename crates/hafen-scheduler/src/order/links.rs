@@ -2,12 +2,12 @@
 
 use crate::model::{ActionId, Cluster};
 
-/// What an action has to do with others.
+/// An action's relations to other actions.
 #[derive(Clone, Debug)]
 pub(super) struct Links {
     before: Vec<(ActionId, u32)>,
     after: Vec<(ActionId, u32)>,
-    /// Needs only some of its firsts to be possible.
+    /// Whether the action is runnable once `needed_firsts` of its predecessors are.
     pub(super) needs_some: bool,
     pub(super) needed_firsts: i32,
     pub(super) possible_firsts: i32,
@@ -17,13 +17,13 @@ static UNLINKED: Links =
     Links { before: Vec::new(), after: Vec::new(), needs_some: false, needed_firsts: 0, possible_firsts: 0 };
 
 impl Cluster<'_> {
-    /// What comes before an action and by which relation, the oldest first. A relation that has become void is 0.
+    /// Returns an action's predecessors with the relation flags, oldest first. A disabled relation has the flags 0.
     #[inline]
     pub(crate) fn before(&self, then: ActionId) -> &[(ActionId, u32)] {
         &self.links(then).before
     }
 
-    /// What comes after an action. A relation that has become void is here as it was made.
+    /// Returns an action's successors. A disabled relation keeps its original flags here.
     #[inline]
     pub(super) fn after(&self, first: ActionId) -> &[(ActionId, u32)] {
         &self.links(first).after
@@ -43,13 +43,13 @@ impl Cluster<'_> {
         &mut links[at]
     }
 
-    /// Relates two actions at once. Says whether that is new.
+    /// Adds a relation between two actions immediately. Returns whether it is new.
     pub(super) fn relate(&mut self, first: ActionId, then: ActionId, flags: u32) -> bool {
         if first == then || flags == 0 {
             return false;
         }
-        // A relation that shares a meaning with an earlier one is not made, even if it means more; nor is one that has become
-        // void, which stays in `after`. The shorter list is searched first.
+        // Skip a relation that shares a flag with an existing one, even if it has more flags. Disabled relations count too,
+        // because they stay in `after`. The shorter list is searched first.
         let (after, before) = (self.after(first), self.before(then));
         let mentioned = after.len() <= before.len() || before.iter().any(|(other, _)| *other == first);
         if mentioned && after.iter().any(|(other, known)| *other == then && known & flags != 0) {
@@ -60,7 +60,7 @@ impl Cluster<'_> {
         true
     }
 
-    /// Makes a relation void, by its place among those before an action.
+    /// Disables the relation at index `at` of an action's predecessors.
     pub(super) fn void_relation(&mut self, then: ActionId, at: usize) {
         self.links_mut(then).before[at].1 = 0;
     }

@@ -1,4 +1,4 @@
-//! Circles of migrations that wait for room.
+//! Breaks cycles of migrations that wait for each other to free capacity.
 
 use std::collections::BTreeSet;
 
@@ -6,8 +6,8 @@ use super::relation;
 use crate::model::{ActionId, Cluster, Placement, Task};
 
 impl Cluster<'_> {
-    /// Two migrations that each wait until the other has made room would wait for ever: rather both hosts are full for a
-    /// moment.
+    /// Disables capacity relations that close a cycle. Two migrations that each wait for the other to free capacity would
+    /// deadlock, so the hosts are briefly overcommitted instead.
     pub(crate) fn break_load_loops(&mut self) {
         if self.properties.placement == Placement::Default {
             return;

@@ -1,12 +1,12 @@
-//! Where order and live migration meet.
+//! Extends the order of starts and stops to live migrations.
 
 use super::relation::{IF_FIRST_UNMIGRATABLE, ORDERED, SERIALIZE};
 use super::{End, Order};
 use crate::model::{Cluster, ResourceId, Task};
 
 impl Cluster<'_> {
-    /// Adds, for each relation between resources that may migrate, what it means for their migrations: what has to start
-    /// first has to be there before the other leaves its node.
+    /// Adds the relations that each order implies for a resource that may migrate. For example, a resource that must start first
+    /// has to be active before the other leaves its node.
     pub(crate) fn order_migrations(&mut self) {
         for at in 0..self.relations.orders.len() {
             let more = self.migration_orders(&self.relations.orders[at]);
@@ -31,10 +31,10 @@ impl Cluster<'_> {
         let mut add = |from: Task, to: Task, flags: u32| {
             more.push(Order { first: End::Task(first, from), then: End::Task(then, to), flags });
         };
-        // A start that never comes holds up the start that is serialized with it, but not the migration.
+        // An unrunnable start blocks a start that is serialized with it, but must not block the migration.
         let flags = if order.flags == SERIALIZE { ORDERED } else { order.flags };
         let guarded = if first_moves { flags | IF_FIRST_UNMIGRATABLE } else { flags };
-        // A migration that is half done has only its second half to wait with.
+        // A partial migration has only `migrate_from` left to order.
         let arriving = self.rsc(then).migration_target.is_some();
         match (first_task, then_task) {
             (Task::Start, Task::Start) => {

@@ -1,4 +1,4 @@
-//! The order between actions: relations, and the walk that makes all actions agree with them.
+//! The ordering phase: relations between actions, and the propagation of action flags along them.
 
 mod blocked;
 mod configured;
@@ -19,7 +19,7 @@ use update::Worklist;
 
 use crate::model::{ActionId, ResourceId, Task};
 
-/// What a relation between a first and a then action means; bits combine.
+/// Bit flags of a relation between two actions, called "first" and "then".
 pub mod relation {
     /// If both happen, first comes first.
     pub(crate) const ORDERED: u32 = 1;
@@ -27,11 +27,11 @@ pub mod relation {
     pub(crate) const FIRST_IMPLIES_THEN: u32 = 1 << 1;
     /// If then is required, so is first.
     pub(crate) const THEN_IMPLIES_FIRST: u32 = 1 << 2;
-    /// The same, when then's resource is promoted.
+    /// Like `THEN_IMPLIES_FIRST`, but only if then's resource is promoted.
     pub(crate) const PROMOTED_THEN_IMPLIES_FIRST: u32 = 1 << 3;
     /// Then cannot run when first cannot.
     pub(crate) const UNRUNNABLE_FIRST_BLOCKS: u32 = 1 << 4;
-    /// First cannot be a migration when then is none.
+    /// First is unrunnable unless then is runnable and part of a migration.
     pub(crate) const UNMIGRATABLE_THEN_BLOCKS: u32 = 1 << 5;
     /// Only on the same node.
     pub(crate) const IF_ON_SAME_NODE: u32 = 1 << 6;
@@ -41,15 +41,15 @@ pub mod relation {
     pub(crate) const IF_FIRST_UNMIGRATABLE: u32 = 1 << 8;
     /// If first is required, then is required on the same node.
     pub(crate) const FIRST_IMPLIES_SAME_NODE_THEN: u32 = 1 << 9;
-    /// If first happens, then is shown although nothing requires it.
+    /// If first runs, then is included in the graph even if it is optional.
     pub(crate) const FIRST_IMPLIES_THEN_GRAPHED: u32 = 1 << 10;
-    /// If then happens, first is shown although nothing requires it.
+    /// If then is required, first is included in the graph even if it is optional.
     pub(crate) const THEN_IMPLIES_FIRST_GRAPHED: u32 = 1 << 11;
-    /// A stop between two starts of the same resource.
+    /// First is the stop of a restart, and then is the start.
     pub(crate) const INTERMEDIATE_STOP: u32 = 1 << 12;
-    /// Then needs a number of firsts to be possible.
+    /// Then needs a minimum number of runnable firsts.
     pub(crate) const MIN_RUNNABLE: u32 = 1 << 13;
-    /// Only in this direction.
+    /// The relation has no inverse (`symmetrical=false`).
     pub(crate) const ASYMMETRIC: u32 = 1 << 14;
     /// Not at the same time.
     pub(crate) const SERIALIZE: u32 = 1 << 15;
@@ -57,11 +57,12 @@ pub mod relation {
     pub const IF_REQUIRED_ON_SAME_NODE: u32 = 1 << 16;
     /// If then is required, first is not needed.
     pub(crate) const THEN_CANCELS_FIRST: u32 = 1 << 17;
-    /// If first cannot run, then is done in its stead: it is no longer only said.
+    /// If first cannot run, then runs instead, and changes from a pseudo-action to a real one.
     pub(crate) const FIRST_ELSE_THEN: u32 = 1 << 18;
-    /// The scheduler's own, so that it may hold between a guest's machine and what runs inside.
+    /// Created by the scheduler, not configured. Only such a relation may make a guest node's VM wait for an action inside it.
     pub(crate) const INTERNAL: u32 = 1 << 19;
-    /// Then is the probe of a connection, and first the start of its container. Void where the container only stops.
+    /// Then is the probe of a connection, and first is the start of its container. Disabled if the container is running and its
+    /// start is unrunnable.
     pub(crate) const AFTER_CONTAINER_START: u32 = 1 << 20;
 }
 
@@ -69,7 +70,7 @@ pub mod relation {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum End {
     Action(ActionId),
-    /// All actions of that name (and interval 0) of a resource, once they exist.
+    /// All non-recurring actions of a resource with this task, resolved once they exist.
     Task(ResourceId, Task),
 }
 
@@ -85,8 +86,8 @@ struct Order {
 #[derive(Debug, Default)]
 pub(crate) struct Relations {
     orders: Vec<Order>,
-    /// By action. Those beyond the end have none yet.
+    /// Indexed by action. Actions beyond the end have no relations yet.
     links: Vec<Links>,
-    /// Actions whose relations are to be looked at again.
+    /// Actions whose relations must be evaluated again.
     worklist: Worklist,
 }

@@ -1,4 +1,4 @@
-//! The effect of one kind of relation on two actions, and on what they stand for.
+//! Applies one kind of relation to two actions, and to the member actions that they represent.
 
 use super::flags::Flags;
 use super::relation::{
@@ -10,8 +10,8 @@ use crate::actions::Flag;
 use crate::model::{ActionId, Cluster, NodeIndex, ResourceId, Role, Task, Variant};
 
 impl Cluster<'_> {
-    /// Applies one kind of relation: to the actions themselves, and to those of the parts of `then`'s resource. `flags` are
-    /// first's, as `then` sees them.
+    /// Applies one kind of relation to two actions, and to the actions of the members of `then`'s resource. `flags` are those of
+    /// `first`, as seen from `then`.
     pub(super) fn update_ordered(
         &mut self,
         first: ActionId,
@@ -20,7 +20,7 @@ impl Cluster<'_> {
         flags: Flags,
         kind: u32,
     ) -> Changed {
-        // What `then` asks of `first` is the business of first's resource.
+        // `THEN_IMPLIES_FIRST` changes `first`, so the variant of its resource decides how.
         let asks = if kind == THEN_IMPLIES_FIRST { first } else { then };
         let variant = self.act(asks).resource.map_or(Variant::Primitive, |asked| self.rsc(asked).variant);
         let Some(resource) = self.act(then).resource else { return Changed::default() };
@@ -102,8 +102,8 @@ impl Cluster<'_> {
         }
     }
 
-    /// A part that changes is looked at before the next one is touched. What comes after it is not told here: after a member of a
-    /// group, it learns of the change only if its own turn is still to come.
+    /// Applies a relation to a member's action, and revisits that action at once if it changed. Its successors are not queued
+    /// here, so after a group member they see the change only if their own turn is still to come.
     fn update_inner(&mut self, first: ActionId, part: ActionId, flags: Flags, kind: u32) -> Changed {
         let mark = self.relations.worklist.mark();
         let changed = self.update_alone(first, part, flags, kind);
@@ -113,7 +113,7 @@ impl Cluster<'_> {
         changed
     }
 
-    /// Applies one kind of relation to two actions alone.
+    /// Applies one kind of relation to two actions, without their members.
     pub(super) fn update_alone(
         &mut self,
         first: ActionId,
@@ -178,7 +178,7 @@ impl Cluster<'_> {
         self.act(action).resource.is_some_and(|resource| self.rsc(resource).role == Role::Promoted)
     }
 
-    /// What is required needs what comes before it. A migration cannot come before what is none.
+    /// Makes `first` required. If `then` is not a migration, `first` cannot be one either.
     fn require_first(&mut self, first: ActionId, then: ActionId) {
         self.clear_flag(first, Flag::Optional, then);
         if !self.act(then).migratable {
@@ -186,7 +186,8 @@ impl Cluster<'_> {
         }
     }
 
-    /// A stop between two starts: where the second start is required, or is not possible, the stop is required.
+    /// Handles the stop of a restart. The stop is required if the start is required or unrunnable. A required stop that cannot
+    /// run blocks the start.
     fn apply_restart(&mut self, first: ActionId, then: ActionId) {
         let known = self.act(then);
         let managed = known.resource.is_some_and(|resource| self.rsc(resource).managed);
@@ -208,7 +209,8 @@ impl Cluster<'_> {
         }
     }
 
-    /// In one direction only: what is already as it should be is left alone.
+    /// Applies an asymmetric relation. An unrunnable `first` blocks `then`, unless `then`'s resource is already in the target
+    /// state.
     fn apply_asymmetric(&mut self, first: ActionId, then: ActionId) {
         if self.act(first).runnable {
             return;

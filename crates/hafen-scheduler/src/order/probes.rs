@@ -1,4 +1,4 @@
-//! Probes come before what their results may change.
+//! Orders probes before the actions that their results may change, and orders anti-colocated resources.
 
 use super::End;
 use super::relation::{
@@ -9,7 +9,7 @@ use crate::model::{ActionId, Cluster, ResourceId, Role, Task, Variant};
 use crate::score::INFINITY;
 
 impl Cluster<'_> {
-    /// What waits for a stop waits for the probes that may find something to stop.
+    /// Makes each action that waits for a stop also wait for that resource's probes, which may find an instance to stop.
     pub(crate) fn order_probes_before_thens(&mut self) {
         for at in 0..self.relations.orders.len() {
             let order = &self.relations.orders[at];
@@ -25,12 +25,12 @@ impl Cluster<'_> {
                 End::Task(resource, _) => Some(resource),
                 End::Action(action) => self.act(action).resource,
             };
-            // A shutdown or a fencing does not wait for probes; what counts the stops of a clone's instances does.
+            // A shutdown or fencing does not wait for probes. A pseudo-action that counts the stops of a clone's instances does.
             let counts = || matches!(order.then, End::Action(then) if self.links(then).needs_some);
             if then_resource.map_or_else(|| !counts(), |then| then == first) {
                 continue;
             }
-            // The probe of what runs inside may wait for the container's next start.
+            // The probe of a resource inside a container may have to wait for the container's next start.
             let then_stops = self.task_of(&order.then).is_some_and(|(_, task)| task == Task::Stop);
             if then_stops && self.rsc(first).container == then_resource {
                 continue;
@@ -52,7 +52,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// What must not share a node with another comes only after the other has left it.
+    /// Orders resources with a mandatory anti-colocation, so that one leaves a node before the other arrives.
     pub(crate) fn order_anti_colocated(&mut self) {
         for at in 0..self.colocations.len() {
             let colocation = &self.colocations[at];
@@ -88,8 +88,8 @@ impl Cluster<'_> {
         }
     }
 
-    /// A restart, or another promotion, that follows from a start after a probe waits for the probe too: it may turn out
-    /// not to be needed.
+    /// Orders a probe before the restarts and re-promotions that the probed resource's start would cause. The probe may show that
+    /// they are not needed.
     pub(crate) fn order_probes_before_restarts(&mut self) {
         let mut seen = vec![0_u32; self.actions.len()];
         let mut stamp = 0;
@@ -104,7 +104,7 @@ impl Cluster<'_> {
             )]
             let mut last: Option<(Vec<(ActionId, u32)>, Vec<ActionId>)> = None;
             for probe in probes {
-                // The probes of a resource mostly come before the same actions.
+                // The probes of a resource usually have the same successors, so reuse the last result.
                 let after = self.after(probe).to_vec();
                 let downs = match last.take() {
                     Some((known, downs)) if known == after => downs,
@@ -121,7 +121,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// The stops and demotions that a start after a probe leads to.
+    /// Returns the stops and demotes of other resources that a start after this probe would cause.
     fn restarts_after(&self, probe: ActionId, seen: &mut [u32], stamp: u32) -> Vec<ActionId> {
         let Some(probed) = self.act(probe).resource else { return Vec::new() };
         let mut downs = Vec::new();
@@ -159,7 +159,8 @@ impl Cluster<'_> {
         downs
     }
 
-    /// Of an interleaved clone, the instance that goes with a resource; the outer option says whether it interleaves.
+    /// Returns the instance of an interleaved clone that pairs with a resource. The outer `Option` is `None` if the clone is not
+    /// interleaved.
     fn interleaved_neighbour(
         &self,
         clone: Option<ResourceId>,
@@ -170,7 +171,7 @@ impl Cluster<'_> {
         interleave.then(|| self.compatible_instance(resource, clone, None, false))
     }
 
-    /// Whether the walk goes on from something made of parts to one of its parts.
+    /// Whether the traversal continues from a group, clone or bundle to an action of one of its members.
     fn leads_to_part(
         &self,
         whole: Option<ResourceId>,

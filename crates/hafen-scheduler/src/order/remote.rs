@@ -1,20 +1,19 @@
-//! What happens on a node without a cluster stack needs the connection to it: it comes after the connection's start, or before
-//! its stop.
+//! Orders the actions on a remote or guest node after the start of its connection, or before its stop.
 
 use super::End;
 use super::relation::{FIRST_IMPLIES_THEN, INTERNAL, ORDERED, THEN_IMPLIES_FIRST, UNRUNNABLE_FIRST_BLOCKS};
 use crate::model::{ActionId, Cluster, NodeIndex, ResourceId, Role, Task};
 
-/// How the connection to a remote node stands, with what is planned for it.
+/// State of a remote node's connection, including the planned actions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Connection {
-    /// It is up, and can be used before it changes.
+    /// Up, and usable until it is moved or restarted.
     Up,
-    /// It is of no use now, but will be made.
+    /// Not usable yet, but it will be established.
     Coming,
-    /// It will be closed.
+    /// About to be closed.
     Ending,
-    /// It is broken, and will not be made again.
+    /// Failed, and it will not be re-established.
     Lost,
 }
 
@@ -34,7 +33,7 @@ impl Cluster<'_> {
                 continue;
             };
             if known.task == Task::Start {
-                // What moves there is not stopped before the node has answered.
+                // Do not stop a resource that moves to this node until the connection has started.
                 let stops = self.actions_of(resource, Task::Stop, 0);
                 for stop in stops.filter(|stop| self.act(*stop).node != Some(node)).collect::<Vec<_>>() {
                     self.order(End::Task(connection, Task::Start), End::Action(stop), ORDERED);
@@ -47,7 +46,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// An action's task, as far as the connection is concerned: a migration needs it as a stop does.
+    /// Returns an action's task for ordering against the connection. A migration counts as a stop.
     fn kind_of_use(&self, action: ActionId) -> Task {
         match self.act(action).task {
             Task::MigrateTo | Task::MigrateFrom => Task::Stop,
@@ -80,11 +79,11 @@ impl Cluster<'_> {
                 self.after_start_of(machine, action, FIRST_IMPLIES_THEN);
                 self.after_start_of(connection, action, 0);
             }
-            // The machine's stop does that.
+            // Stopping the VM implies these.
             Task::Stop | Task::Demote if has_failed => {}
             Task::Stop | Task::Demote => self.before_stop_of(connection, action, 0),
             _ if self.act(action).interval_ms == 0 => self.after_start_of(connection, action, 0),
-            // Monitors end with the connection that they were started by.
+            // Recurring monitors end with the connection that started them.
             Task::Monitor => self.after_start_of(connection, action, FIRST_IMPLIES_THEN),
             _ => {}
         }
@@ -153,7 +152,7 @@ impl Cluster<'_> {
         connection.is_some_and(|connection| self.connection_state(node, connection) == Connection::Lost)
     }
 
-    /// Drops configured orders that would have a machine wait for what runs inside of it.
+    /// Disables configured orders that would make a VM wait for an action on its own guest node.
     pub(crate) fn drop_orders_into_own_guest(&mut self) {
         if !self.decides_remote {
             return;
@@ -172,7 +171,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// The member that carries out an action on a node without a cluster stack.
+    /// Returns the member that executes an action for a remote or guest node.
     pub(crate) fn router_of(&self, action: ActionId) -> Option<NodeIndex> {
         let known = self.act(action);
         let connection = self.node(known.node?).link.connection.filter(|_| known.task != Task::Fence)?;

@@ -1,10 +1,10 @@
-//! From relations between tasks to relations between actions.
+//! Resolves relations between tasks to relations between actions.
 
 use super::{End, Order, relation};
 use crate::model::{ActionId, Cluster, ResourceId, Role, Task};
 
 impl Cluster<'_> {
-    /// Relates all actions that exist.
+    /// Resolves all deferred relations against the existing actions.
     pub(crate) fn resolve_orders(&mut self) {
         let orders = std::mem::take(&mut self.relations.orders);
         for order in &orders {
@@ -37,12 +37,12 @@ impl Cluster<'_> {
             Task::Demote => role == Role::Unpromoted,
             _ => false,
         };
-        // What does not migrate is waited for by its start.
+        // A resource that does not migrate is ordered through its start.
         let stays = matches!(task, Task::MigrateTo | Task::MigrateFrom);
         if then_resource == Some(resource) || settled || stays {
             return Vec::new();
         }
-        // Nothing to do, and nowhere: what waits for it has to know that it cannot be had.
+        // Create an optional action without a node, so that its successors see that it is unrunnable.
         vec![self.resource_action(resource, task, None, true)]
     }
 
@@ -53,14 +53,14 @@ impl Cluster<'_> {
         }
     }
 
-    /// What is left over of a migration stops beside the start; it is no restart.
+    /// Adjusts a relation's flags. The stop of a dangling migration must not force a restart of the resource.
     fn flags_between(&self, first: ActionId, then: ActionId, flags: u32) -> u32 {
         let (known, other) = (self.act(first), self.act(then));
         let left_over = known.resource == other.resource && self.is_left_over(first);
         if left_over { flags & !relation::FIRST_IMPLIES_THEN } else { flags }
     }
 
-    /// Whether an action cleans up after a migration that did not end.
+    /// Whether an action is the stop on the source of a dangling migration.
     fn is_left_over(&self, action: ActionId) -> bool {
         let known = self.act(action);
         let of = |resource: ResourceId| {

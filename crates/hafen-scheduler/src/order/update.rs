@@ -1,4 +1,4 @@
-//! Making all actions agree with all relations: a worklist that runs until nothing changes.
+//! Propagates action flags along the relations, with a worklist that runs until nothing changes.
 
 use super::relation::{
     AFTER_CONTAINER_START, ASYMMETRIC, FIRST_ELSE_THEN, FIRST_IMPLIES_SAME_NODE_THEN, FIRST_IMPLIES_THEN,
@@ -10,13 +10,14 @@ use crate::actions::Flag;
 use crate::model::{ActionId, Cluster, NodeIndex, ResourceId, Task, Variant};
 use crate::order::flags::Flags;
 
-/// Rounds per action after which the walk ends although actions still disagree (a loop in the configuration).
+/// Budget of visits per action. When the total is spent, propagation ends without converging, which indicates a loop in the
+/// configuration.
 const ROUND_LIMIT: usize = 200;
 
-/// How many looks may be inside of each other. Beyond that, what is listed waits until the present look is over.
+/// Limit of nested visits. Beyond it, queued actions wait until the current visit ends.
 const NESTING_LIMIT: usize = 32;
 
-/// What one relation changed.
+/// The actions that applying a relation changed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Changed {
     pub(crate) first: bool,
@@ -30,38 +31,38 @@ impl Changed {
     }
 }
 
-/// A look at an action.
+/// A queued evaluation of an action's relations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Visit {
     action: ActionId,
-    /// Where a look goes on that made way for something more urgent.
+    /// Set if this resumes an interrupted visit.
     rest: Option<Rest>,
 }
 
-/// What is left of a look at an action.
+/// Saved progress of a visit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Rest {
-    /// How many of the relations to what comes before it.
+    /// Number of relations to predecessors that remain to be applied.
     relations: usize,
     changed: bool,
     was_runnable: bool,
     was_optional: bool,
 }
 
-/// Actions to look at again, the last one first. What is listed again moves to the front: which of several causes comes
-/// first decides which reason an action gets.
+/// Stack of actions to visit again. An action that is pushed again moves to the top. The order matters, because the first cause
+/// of a change becomes the action's reason.
 #[derive(Debug, Default)]
 pub(super) struct Worklist {
-    /// An action may be here several times; all but the last are void.
+    /// An action may appear several times. Only its topmost entry counts.
     open: Vec<Visit>,
     listed: Vec<bool>,
-    /// How many more looks there may be.
+    /// Number of visits left.
     budget: usize,
     nesting: usize,
 }
 
 impl Worklist {
-    /// Parts what is listed now from what will be.
+    /// Returns a marker that separates the current entries from later ones.
     pub(super) fn mark(&self) -> usize {
         self.open.len()
     }
@@ -90,15 +91,15 @@ impl Worklist {
 }
 
 impl Cluster<'_> {
-    /// Looks at every action, and again at those around a change, until all agree.
+    /// Visits every action, and revisits the neighbors of each change, until the flags are stable.
     pub(crate) fn update_all_actions(&mut self) {
         let count = u32::try_from(self.actions.len()).unwrap_or(u32::MAX);
         self.relations.worklist.budget = self.actions.len().saturating_mul(ROUND_LIMIT);
         for at in (0..count).rev() {
             self.block_colocation_dependents(ActionId(at));
         }
-        // Each has its turn, even if it was looked at before because of another one: a pseudo-action that it waits for may have
-        // learned something since.
+        // Every action gets its turn even if it was visited before, because a pseudo-action that it waits for may have changed
+        // since.
         for at in (0..count).rev() {
             self.relations.worklist.push(ActionId(at));
             self.work_off(0);
@@ -109,7 +110,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// Looks at what was listed since a mark, and at what that leads to.
+    /// Visits the actions queued since `mark`, and any that those visits queue.
     fn work_off(&mut self, mark: usize) {
         while self.relations.worklist.budget > 0
             && let Some(visit) = self.relations.worklist.pop(mark)
@@ -120,7 +121,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// The same in the middle of another look.
+    /// Like `work_off`, but from within another visit.
     pub(super) fn look_now(&mut self, mark: usize) {
         if self.relations.worklist.nesting < NESTING_LIMIT {
             self.relations.worklist.nesting += 1;
@@ -144,13 +145,13 @@ impl Cluster<'_> {
         let known = self.act(then);
         let (was_runnable, was_optional) = (known.runnable, known.optional);
         if self.links(then).needs_some {
-            // Judged anew by counting.
+            // Recomputed by counting the runnable predecessors.
             self.set_runnable(then, false);
             let links = self.links_mut(then);
             links.possible_firsts = 0;
             links.needed_firsts = links.needed_firsts.max(1);
         }
-        // A pseudo-action learns from its parts.
+        // Update a pseudo-action from its members.
         self.flags_of(then, None);
         let relations = self.before(then).len();
         Rest { relations, changed: false, was_runnable, was_optional }
@@ -159,7 +160,7 @@ impl Cluster<'_> {
     fn update_action(&mut self, then: ActionId, rest: Rest) {
         let mut rest = rest;
         let counts = self.links(then).needs_some;
-        // The newest first, as everywhere in this walk.
+        // Newest first, as everywhere in this module.
         while rest.relations > 0 {
             rest.relations -= 1;
             let Some(&(first, flags)) = self.before(then).get(rest.relations) else { continue };
@@ -195,7 +196,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// Applies one relation. Says, too, whether it has become void.
+    /// Applies one relation. Also returns whether the relation is to be disabled.
     fn update_pair(&mut self, first: ActionId, then: ActionId, flags: u32) -> (Changed, bool) {
         let (first_node, then_node) = (self.place_of(first), self.place_of(then));
         if flags & IF_ON_SAME_NODE != 0
@@ -209,7 +210,7 @@ impl Cluster<'_> {
         }
         let end = self.end_of(first, then);
         if end != first {
-            // The relation holds between its end and `then` from now on.
+            // Replace the relation with one from the closing pseudo-action to `then`.
             let fresh = self.relate(end, then, flags);
             return (Changed { first: false, then: fresh }, fresh);
         }
@@ -233,7 +234,8 @@ impl Cluster<'_> {
         (changed, false)
     }
 
-    /// What is waited for: the end of what something made of parts does, except within it.
+    /// Returns the action that `then` really waits for. For a group, clone or bundle that is its closing pseudo-action, unless
+    /// `then` belongs to the same resource or to a member.
     fn end_of(&self, first: ActionId, then: ActionId) -> ActionId {
         let (Some(first_resource), Some(then_resource)) = (self.act(first).resource, self.act(then).resource)
         else {
@@ -298,7 +300,7 @@ impl Cluster<'_> {
             self.apply_to_free_action(first, then, first_flags, flags, &mut changed);
         }
         let first_happens = self.act(first).runnable && !first_flags.optional;
-        // That something is shown changes nothing for others: nobody looks again because of that.
+        // Including an action in the graph does not affect others, so it does not count as a change.
         if flags & FIRST_IMPLIES_THEN_GRAPHED != 0 && first_happens {
             self.show(then);
         }
@@ -306,7 +308,7 @@ impl Cluster<'_> {
         changed
     }
 
-    /// Whether a relation of one kind can change anything as things are: most cannot.
+    /// Whether a relation of this kind can change anything, given the current flags. Most cannot.
     fn matters(&self, first: ActionId, then: ActionId, flags: Flags, kind: u32) -> bool {
         let idle = match kind {
             FIRST_IMPLIES_THEN => flags.optional,
@@ -316,11 +318,11 @@ impl Cluster<'_> {
             MIN_RUNNABLE | ORDERED => true,
             _ => false,
         };
-        // Clones that interleave hand every relation on to their instances.
+        // Interleaved clones pass every relation on to their instances.
         !idle || self.can_interleave(first, then)
     }
 
-    /// Relations to an action that belongs to no resource.
+    /// Applies a relation whose `then` belongs to no resource.
     fn apply_to_free_action(
         &mut self,
         first: ActionId,
@@ -350,7 +352,7 @@ impl Cluster<'_> {
         }
     }
 
-    /// A stop that cannot happen because its resource is blocked and not managed holds up whatever waits for it.
+    /// Makes `then` unrunnable if it waits for the unrunnable stop of a blocked, unmanaged resource.
     fn block_behind_unmanaged_stop(
         &mut self,
         first: ActionId,

@@ -1,19 +1,19 @@
-//! An action's attributes in the graph. Most of them are the same for many actions, which share them.
+//! An action's attributes in the graph. They are stored in layers, so that actions can share most of them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Names and values of one origin.
+/// One layer of attributes.
 pub(super) type Values = BTreeMap<String, String>;
 
 /// The resource's parameters, and `CRM_meta_*`, by name.
 #[derive(Clone, Default)]
 pub struct Attributes {
-    /// What all actions of one kind have that are about one resource.
+    /// Shared by all actions of one kind on one resource.
     kind: Arc<Values>,
-    /// What all actions on one node have; it overrides the kind's.
+    /// Shared by all actions on one node. Overrides `kind`.
     node: Arc<Values>,
-    /// What only this action has; it overrides all others.
+    /// Specific to this action. Overrides the other layers.
     own: Values,
 }
 
@@ -22,7 +22,6 @@ impl Attributes {
         Attributes { kind, node, own }
     }
 
-    /// The value of that name.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&str> {
         let layers = [&self.own, &*self.node, &*self.kind];
@@ -34,7 +33,7 @@ impl Attributes {
         let mut layers = [&self.own, &*self.node, &*self.kind].map(|layer| layer.iter().peekable());
         std::iter::from_fn(move || {
             let least = layers.iter_mut().filter_map(|layer| layer.peek().map(|(name, _)| *name)).min()?;
-            // Every layer goes on past that name; the first that has it counts.
+            // Advance every layer past this name. The first layer that has it wins.
             let mut found = None;
             for layer in &mut layers {
                 let next = layer.next_if(|(name, _)| *name == least);

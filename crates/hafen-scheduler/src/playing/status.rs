@@ -8,12 +8,12 @@ use crate::actions::parameters_digest;
 use crate::input::nvpairs::Values;
 use crate::plan::Attributes;
 
-/// Who writes, in `crm-debug-origin`.
+/// Value of `crm-debug-origin`.
 const ORIGIN: &str = "crm_simulate";
-/// The transition that nobody drives, and its driver.
+/// Placeholder number and UUID for the transition keys of simulated operations.
 const TRANSITION: i64 = -1;
 const DRIVER: &str = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
-/// The section of a new CIB's own cluster options.
+/// ID of the default set of cluster options.
 const BOOTSTRAP_OPTIONS: &str = "cib-bootstrap-options";
 
 /// A resource as its history names it.
@@ -23,18 +23,14 @@ pub struct Agent<'a> {
     pub name: &'a str,
     /// The name for a new history.
     pub new_name: &'a str,
-    /// Its agent's class.
     pub class: &'a str,
-    /// Its agent's provider, if it has one.
     pub provider: Option<&'a str>,
-    /// Its agent's name.
     pub type_: &'a str,
 }
 
-/// What came of an operation.
+/// The result of a simulated operation.
 #[derive(Clone, Debug)]
 pub struct Outcome<'a> {
-    /// The operation.
     pub task: &'a str,
     /// Milliseconds; 0 for an operation that runs once.
     pub interval_ms: u64,
@@ -42,11 +38,11 @@ pub struct Outcome<'a> {
     pub rc: i32,
     /// The result that counts as success.
     pub target_rc: i32,
-    /// What is written as the reason of a failure.
+    /// The `exit-reason` to record on failure.
     pub reason: &'a str,
-    /// `pre` or `post`, and the operation, of a notification.
+    /// For a notification: `pre` or `post`, and the operation.
     pub notification: Option<(&'a str, &'a str)>,
-    /// From where to where, of a migration.
+    /// For a migration: the source and the target.
     pub migration: Option<(&'a str, &'a str)>,
     /// The parameters that the agent was given, as far as they are known.
     pub parameters: Option<&'a Attributes>,
@@ -58,10 +54,10 @@ impl Outcome<'_> {
     }
 }
 
-/// A host's `node_state`, and where its resources' histories are.
+/// A host's `node_state`, with an index of its resources' histories.
 struct Host {
     state: NodeId,
-    /// Made when first asked for.
+    /// Built on first use.
     resources: Option<BTreeMap<String, NodeId>>,
 }
 
@@ -73,18 +69,17 @@ pub struct Status<'a> {
     now: u64,
 }
 
-/// Why something cannot be written: there is no such host.
+/// Error message for a host that does not exist.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unknown(pub String);
 
 impl<'a> Status<'a> {
-    /// `now` is the time of what happens, in seconds since 1970.
+    /// `now` is the simulated time, in seconds since 1970.
     #[must_use]
     pub fn new(cib: &'a mut Cib, now: u64) -> Status<'a> {
         Status { cib, hosts: BTreeMap::new(), now }
     }
 
-    /// The CIB itself.
     pub fn cib(&mut self) -> &mut Cib {
         self.cib
     }
@@ -93,14 +88,14 @@ impl<'a> Status<'a> {
         self.cib.document_mut()
     }
 
-    /// Whether the configuration or the status knows a host.
+    /// Returns the ID of the configured node with this name.
     fn configured_id(&self, name: &str) -> Option<String> {
         let named = |element: &Element<'_>| element.attribute("uname") == Some(name);
         let mut nodes = self.cib.nodes().into_iter().flat_map(|nodes| nodes.children_named("node"));
         Some(nodes.find(named)?.id()?.to_owned())
     }
 
-    /// The `node_state` of a host, made if it is missing. `id` is what the host's id is known to be.
+    /// Returns a host's `node_state`, creating it if needed. `id` is the host's ID, if known.
     ///
     /// # Errors
     ///
@@ -138,7 +133,7 @@ impl<'a> Status<'a> {
         state
     }
 
-    /// Adds a host that nobody has heard of to the configuration, with its name for an id.
+    /// Adds a host to the configuration if it is missing, with its name as its ID.
     pub fn configure_host(&mut self, name: &str) {
         if self.configured_id(name).is_some() {
             return;
@@ -150,7 +145,7 @@ impl<'a> Status<'a> {
         self.cib.bump_epoch();
     }
 
-    /// Sets what the membership says of a host.
+    /// Sets the membership attributes of a `node_state`.
     pub fn set_membership(&mut self, state: NodeId, values: &[(&str, &str)], origin: &str) {
         for (name, value) in values {
             self.document().set_attribute(state, name, value);
@@ -159,7 +154,7 @@ impl<'a> Status<'a> {
         self.cib.bump_num_updates();
     }
 
-    /// A host was fenced: it is down, and what was known of it is void.
+    /// Marks a fenced host as down, and clears its history and transient attributes.
     ///
     /// # Errors
     ///
@@ -172,7 +167,7 @@ impl<'a> Status<'a> {
         Ok(())
     }
 
-    /// What was known of a host that is down is void.
+    /// Clears a host's history and transient attributes.
     pub fn forget(&mut self, state: NodeId) {
         for kind in ["lrm", "transient_attributes"] {
             let old: Vec<NodeId> =
@@ -185,13 +180,13 @@ impl<'a> Status<'a> {
                 self.cib.bump_num_updates();
             }
         }
-        // A state may be known by two names: by its own, and as the one of a host that has the same id.
+        // Two host names can refer to the same `node_state` if they share an ID.
         for host in self.hosts.values_mut().filter(|host| host.state == state) {
             host.resources = None;
         }
     }
 
-    /// The history of a resource on a host, made if it is missing.
+    /// Returns a resource's `lrm_resource` on a host, creating it if needed.
     pub fn history(&mut self, host: &str, state: NodeId, agent: Agent<'_>) -> NodeId {
         if self.hosts.get(host).is_none_or(|host| host.resources.is_none()) {
             let resources = self.index_histories(state);
@@ -228,7 +223,7 @@ impl<'a> Status<'a> {
         index
     }
 
-    /// A host's `lrm_resources`, made if it is missing.
+    /// Returns a host's `lrm_resources`, creating it if needed.
     fn histories_holder(&mut self, state: NodeId) -> NodeId {
         let element = self.document().element(state);
         let id = element.id().unwrap_or_default().to_owned();
@@ -305,7 +300,7 @@ impl<'a> Status<'a> {
         }
     }
 
-    /// Counts a failure in the host's transient attributes; gives the names and values that were written.
+    /// Counts a failure in the host's transient attributes. Returns the names and values written.
     pub fn count_failure(
         &mut self,
         state: NodeId,
@@ -335,7 +330,7 @@ impl<'a> Status<'a> {
         written
     }
 
-    /// Whether a single failure of an operation keeps the resource from a host.
+    /// Whether a single failure of an operation bans the resource from a host.
     fn is_fatal(&self, task: &str) -> bool {
         match task {
             "stop" => true,
@@ -384,7 +379,7 @@ impl<'a> Status<'a> {
         self.document().set_attribute(pair, "value", value);
     }
 
-    /// Sets a cluster option, where it stands or in a section of its own.
+    /// Sets a cluster option in the set that has it, or else in a new set.
     pub fn set_property(&mut self, name: &str, value: &str) {
         let found = {
             let sets = self.cib.crm_config().into_iter().flat_map(|config| config.children());
@@ -404,7 +399,7 @@ impl<'a> Status<'a> {
         self.cib.bump_epoch();
     }
 
-    /// Sets an attribute of a ticket, which is made if it is missing.
+    /// Sets an attribute of a ticket, creating the ticket if needed.
     pub fn set_ticket(&mut self, ticket: &str, name: &str, value: &str) {
         let status = self.cib.status_or_new();
         let tickets = match self.document().element(status).child("tickets").map(Element::node) {
@@ -454,7 +449,7 @@ fn entries(name: &str, outcome: &Outcome<'_>) -> Vec<String> {
     }
 }
 
-/// The digest of what an agent was given: of the meta-attributes only the timeout of recurring operations.
+/// Returns the digest of an operation's parameters. Meta attributes are excluded, except the timeout of a recurring operation.
 fn digest(parameters: &Attributes, interval_ms: u64) -> String {
     let mut kept = Values::new();
     for (name, value) in parameters.iter() {

@@ -92,7 +92,7 @@ fn what_switches_protection_off_is_told() {
     let mut maintenance = before.clone();
     maintenance.set_property("maintenance-mode", "true");
     assert!(preview(&before, &maintenance, NOW).gaps[0].what.contains("maintenance mode is on"));
-    // What was left alone before is no news when the maintenance ends.
+    // A resource that was already unmanaged is not a new gap when maintenance mode ends.
     let vm1 = maintenance.document().by_id("vm1").expect("a machine").node();
     maintenance.set_pair(vm1, "meta_attributes", "vm1-m", "is-managed", "false");
     let mut ended = maintenance.clone();
@@ -100,7 +100,7 @@ fn what_switches_protection_off_is_told() {
     assert_eq!(preview(&maintenance, &ended, NOW).gaps, []);
 }
 
-/// The preview of emptying host1, which has these obstacles for vm1.
+/// Previews banning vm1 from host1, which publishes these obstacles.
 fn leaving_with(obstacles: &str) -> Preview {
     let vm = dummy("vm1").replace(
         "/>",

@@ -29,7 +29,7 @@ fn a_healthy_cluster_has_no_gap() {
 
 #[test]
 fn properties_that_switch_protection_off_are_told_with_their_fix() {
-    /// Options, how bad that is, and parts of what is told.
+    /// Properties, the expected severity, and substrings of the problem and the fix.
     type Case = (&'static [(&'static str, &'static str)], Extent, &'static str, &'static str);
     let cases: [Case; 7] = [
         (&[("maintenance-mode", "true")], Extent::Off, "maintenance mode is on", "maintenance-mode=false"),
@@ -108,7 +108,7 @@ fn hosts_without_a_device_are_named() {
     let gaps = protection(&cib, NOW);
     assert!(gaps.len() == 1 && gaps[0].what.starts_with("no device can fence host3"), "{gaps:#?}");
     assert!(gaps[0].fix.contains("hafen fence add AGENT --target host3"), "{gaps:#?}");
-    // A watchdog that is counted on does it, too.
+    // Watchdog fencing also covers the host.
     cib.set_property("stonith-watchdog-timeout", "60s");
     assert_eq!(protection(&cib, NOW), []);
     let node = cib.document().by_id("power").expect("a device").node();
@@ -131,7 +131,7 @@ fn a_single_host_or_resource_ranks_lower_than_the_cluster() {
     assert!(gaps[1].what.starts_with("host2 is in maintenance"), "{gaps:#?}");
     assert!(gaps[2].what.starts_with("vm1 is not managed"), "{gaps:#?}");
     assert!(gaps[2].fix.contains("hafen crm resource manage vm1"), "{gaps:#?}");
-    // In maintenance mode all of them are left alone: that is said once.
+    // Maintenance mode covers all hosts and resources, and is reported once.
     cib.set_property("maintenance-mode", "true");
     assert_eq!(protection(&cib, NOW).len(), 2, "{:#?}", protection(&cib, NOW));
 }

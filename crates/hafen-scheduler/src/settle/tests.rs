@@ -88,7 +88,7 @@ fn group(constraints: &str) -> Settling {
 #[test]
 fn a_group_moves_whole_or_not_at_all() {
     stays(&group(""), &["vm1", "vm2"]);
-    // Two members stick with 100 each.
+    // Each of the two members has a stickiness of 100.
     stays(&group(&location("home", "host1", "150").replace("vm1", "g")), &["vm1", "vm2"]);
     let home = location("home", "host1", "250").replace("vm1", "g");
     assert!(matches!(group(&home), Settling::Leaves(_)), "{:?}", group(&home));
@@ -119,14 +119,14 @@ fn arriving_is_seen_in_the_status() {
     };
     assert!(!arrived(&cib("host1"), "vm1", &["vm1"]));
     assert!(arrived(&cib("host2"), "vm1", &["vm1"]));
-    // Half of a group is not all of it, wherever the other half is.
+    // A group has not arrived until all its members have.
     let group = format!("<group id=\"g\">{}{}</group>", dummy("vm1"), dummy("vm2"));
     let half = |running: &[(&str, &str)]| cluster(&group, "", "", running);
     assert!(!arrived(&half(&[("vm1", "host2")]), "g", &["vm1", "vm2"]));
     assert!(!arrived(&half(&[("vm1", "host2"), ("vm2", "host1")]), "g", &["vm1", "vm2"]));
     assert!(arrived(&half(&[("vm1", "host2"), ("vm2", "host2")]), "g", &["vm1", "vm2"]));
     assert_eq!(leaves(&cib("host2"), NOW, &moving("vm1")), Ok(None));
-    // One whose start is under way is not there yet.
+    // A resource with a pending start has not arrived.
     let started = cib("host2").document().root().to_xml();
     let starting = started.replace(r#"rc-code="0" op-status="0""#, r#"rc-code="-1" op-status="-1""#);
     assert_ne!(starting, started);

@@ -1,4 +1,4 @@
-//! Whatever a CIB says, a plan comes out, soon, and it is sound.
+//! The scheduler quickly returns a sound plan for any CIB, however malformed.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests read files")]
 
 use std::path::Path;
@@ -83,7 +83,7 @@ fn absurd_values_are_survived() {
     planned(&cib(resources, constraints, status));
 }
 
-/// Every committed case, damaged in many places: values swapped, elements gone, numbers out of range.
+/// Schedules damaged copies of every committed case, with attribute values replaced by empty, misplaced or out-of-range ones.
 #[test]
 fn damaged_cases_do_not_panic() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("cases");
@@ -107,7 +107,7 @@ fn damaged_cases_do_not_panic() {
     ];
     for case in cases {
         let source = std::fs::read_to_string(case.join("cib.xml")).expect("a CIB");
-        // Each case has a stream of its own: a new case does not change what becomes of the others.
+        // Seed from the case's content, so that adding a case does not change the mutations of the others.
         let mut state = source.bytes().fold(0x9e37_79b9_7f4a_7c15_u64, |hash, byte| {
             (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
         });
@@ -130,7 +130,7 @@ fn damaged_cases_do_not_panic() {
             }
             if let Ok(cib) = Cib::parse(&damaged) {
                 let plan = schedule(&cib, 1_700_000_000);
-                // What breaks its schema is refused before it comes here; it must only not panic.
+                // A cluster rejects a CIB that violates its schema before scheduling it, so here it only must not panic.
                 if !hafen_cib::schema::validate(&cib).is_empty() {
                     continue;
                 }

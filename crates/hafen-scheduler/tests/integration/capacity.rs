@@ -1,4 +1,4 @@
-//! Whether machines have a place after the loss of hosts, and the moves that even hosts out.
+//! Whether VMs still fit after hosts are lost, and the moves that balance the hosts' load.
 
 use hafen_cib::Cib;
 use hafen_scheduler::balance::balance;
@@ -6,7 +6,7 @@ use hafen_scheduler::capacity::{Capacity, broken_by};
 
 const NOW: u64 = 1_700_000_000;
 
-/// The hosts a, b and c with 8 GiB and 8 CPUs each. A machine is its name, its GiB, its CPUs and the host where it runs.
+/// Returns a CIB with the hosts a, b and c, each with 8 GiB and 8 CPUs. A VM is given as its name, GiB, CPUs and current host.
 fn cluster(strategy: &str, machines: &[(&str, u32, u32, &str)], constraints: &str) -> Cib {
     let sizes = |id: &str, gib: u32, cpus: u32| {
         let mib = gib * 1024;

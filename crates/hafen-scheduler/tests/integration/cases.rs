@@ -1,4 +1,4 @@
-//! The project's own cases: a folder a case, with a CIB and the plan that it must lead to.
+//! The project's own scheduler cases. Each is a folder with a CIB and the expected plan.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests read files")]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +10,7 @@ use hafen_scheduler::{Action, ActionKind, Options, Plan, lint, report, schedule}
 /// The time of all cases, seconds since 1970.
 const NOW: u64 = 1_700_000_000;
 
-/// What makes an action the same in two plans: kind, operation, key, place.
+/// Identifies an action across plans: kind, operation, key, node.
 type Identity<'a> = (&'static str, &'a str, String, &'a str);
 
 fn identity(action: &Action) -> Identity<'_> {
@@ -29,7 +29,7 @@ fn name(action: &Identity<'_>) -> String {
     if place.is_empty() { what } else { format!("{what} on {place}") }
 }
 
-/// A plan as lines for people: each action, then what it waits for.
+/// Formats a plan as text: each action, followed by the actions that it waits for.
 fn describe(plan: &Plan) -> String {
     let by_id: BTreeMap<u32, &Action> =
         plan.actions.iter().chain(&plan.outside).map(|action| (action.id, action)).collect();
@@ -59,7 +59,8 @@ fn every_case_leads_to_its_plan() {
         let cib = Cib::parse(&source).expect("a CIB");
         let plan = schedule(&cib, NOW);
         assert_eq!(lint(&plan), Vec::new(), "{}", case.display());
-        // What waits in vain, and pseudo-actions alone, are part of the graph, but not of what is carried out.
+        // `schedule` drops actions whose inputs never run, and plans with only pseudo-actions. Compare the full graph in those
+        // cases.
         let whole = report(&cib, NOW, Options::default()).plan;
         let shown = if whole.outside.is_empty() && !plan.is_empty() { &plan } else { &whole };
         let got = describe(shown);
@@ -73,7 +74,8 @@ fn every_case_leads_to_its_plan() {
     }
 }
 
-/// Pacemaker's graph has the stop wait for one that nobody can carry out; a part without quorum must stop all the same.
+/// In Pacemaker's graph, the stop waits for another stop that cannot run. A partition without quorum must stop its resources
+/// anyway.
 #[test]
 fn without_quorum_a_stop_waits_for_nothing_that_never_comes() {
     let case = Path::new(env!("CARGO_MANIFEST_DIR")).join("cases/no-quorum-stop-does-not-wait/cib.xml");

@@ -1,4 +1,4 @@
-//! Orders that form a cycle must never let a resource start before it has stopped.
+//! Ordering constraints that form a cycle must never let a resource start before it has stopped.
 
 use std::collections::BTreeSet;
 
@@ -35,8 +35,10 @@ fn resource(id: &str, kind: Kind) -> String {
     }
 }
 
-/// A cluster with everything on `a`, and the same with orders (first, whether its start, then, whether its start). There, the
-/// resources with a bit in `moving` prefer `b`.
+/// Returns two CIBs. In the first, everything runs on `a`. The second adds `orders`, and the resources whose bit is set in
+/// `moving` prefer `b`.
+///
+/// An order is (index of `first`, whether its action is start rather than stop, index of `then`, the same for its action).
 fn clusters(kinds: [Kind; 3], moving: u8, orders: &[(usize, bool, usize, bool)]) -> (Cib, Cib) {
     let resources = [0, 1, 2].map(|at| resource(NAMES[at], kinds[at])).concat();
     let homes = [0, 1, 2].map(|at| {

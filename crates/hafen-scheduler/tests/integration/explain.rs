@@ -1,5 +1,5 @@
-//! Explanations: a folder a case, with a CIB, the questions, and the texts that answer them. What is said to change the
-//! decision is applied, and must change it.
+//! Tests of `explain`. Each case is a folder with a CIB, the queries, and the expected texts. Every change that an explanation
+//! suggests is applied, and must change the decision.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests read files")]
 
 use std::collections::BTreeSet;
@@ -52,9 +52,9 @@ fn every_question_has_its_answer() {
     }
 }
 
-/// Applies what is said to change the decision.
+/// Applies each counterfactual of an explanation, and asserts that it has the predicted effect.
 fn hold_true(name: &str, cib: &Cib, explanation: &Explanation) {
-    // Conditions are about all instances, which are interchangeable.
+    // Counterfactuals apply to all instances of a clone, which are interchangeable.
     let subject = explanation.resource.split(':').next().expect("a name");
     let explanation = &Explanation {
         counterfactuals: explanation.counterfactuals.clone(),

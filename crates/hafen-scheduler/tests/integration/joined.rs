@@ -1,4 +1,4 @@
-//! Remote nodes and guest nodes that have joined, as explanations, forecasts and the other what-ifs tell them.
+//! Remote nodes and guest nodes that have joined, in explanations, forecasts and the other what-if analyses.
 
 use hafen_cib::Cib;
 use hafen_scheduler::budget::{Timings, budget};
@@ -33,7 +33,7 @@ fn state(id: &str, name: &str, said: &str, histories: &str) -> String {
 /// Three hosts. `a` is connected to the remote node `far`, which runs `web`; `b` runs `vm`, which is the guest node `inner` and runs `app`.
 #[derive(Clone)]
 struct Cluster {
-    /// `online`, `offline` or `doubted`.
+    /// State of the remote node: `online`, `offline` or `doubted` (unknown).
     far: &'static str,
     vm_runs: bool,
     fenced: &'static str,
@@ -104,13 +104,13 @@ impl Cluster {
         Cib::parse(&xml).expect("a CIB")
     }
 
-    /// An explanation, in one line.
+    /// Returns a resource's explanation as one line.
     fn explained(&self, resource: &str) -> String {
         let text = explain(&self.cib(), NOW, resource, None).expect("an answer").to_text();
         text.split_whitespace().collect::<Vec<_>>().join(" ")
     }
 
-    /// What becomes of a resource without a host; nothing: it is not touched.
+    /// Returns the forecast for `resource` if the node `lost` fails, or `None` if it is not affected.
     fn fate(&self, lost: &str, resource: &str) -> Option<Fate> {
         let all = forecast(&self.cib(), NOW, &[lost.to_owned()]).resources;
         all.into_iter().find(|one| one.resource == resource).map(|one| one.fate)
@@ -204,7 +204,7 @@ fn a_budget_has_what_runs_on_guest_nodes_and_nothing_of_offline_nodes() {
 #[test]
 fn a_budget_for_a_node_begins_with_its_fencing_or_the_stop_of_its_machine() {
     let steps = |node: &str, resource: &str| {
-        // Here web may run on a host, too. The other node is off: else each start would wait for a probe there.
+        // Here web may also run on a host. The other node is offline, or each start would wait for a probe there.
         let far = if node == "far" { "online" } else { "offline" };
         let text = Cluster { far, vm_runs: node == "inner", ..Cluster::new() }.cib().to_xml();
         let cib =
@@ -271,7 +271,7 @@ fn a_guest_that_cannot_be_stopped_holds_up_no_other_connection_or_device() {
         .replace(on_b, &format!("{on_b}{}", set("instance_attributes", "b", "maintenance", "true")))
         .replace(&format!(r#"{start}"0""#), &format!(r#"{start}"1""#));
     let plan = schedule(&Cib::parse(&xml).expect("a CIB"), NOW);
-    // Histories without a digest restart.
+    // The histories have no digest, so these resources are restarted.
     let keys: Vec<_> = plan.actions.iter().map(Action::operation_key).collect();
     for start in ["far_start_0", "web_start_0", "power_start_0"] {
         assert!(keys.contains(&start.into()), "{keys:?}");

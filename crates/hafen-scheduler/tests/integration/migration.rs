@@ -1,12 +1,12 @@
-//! Live migrations that were begun and not ended when the plan is made.
+//! Live migrations that are incomplete when the plan is made.
 
 use hafen_cib::Cib;
 use hafen_scheduler::{Action, ActionKind, schedule};
 
 const NOW: u64 = 1_700_000_900;
 
-/// `vm1` was sent from `b` to `a` and has not been welcomed there. `before` is what `a` still knows of an earlier time, and
-/// `key` the transition of the present one.
+/// Returns the planned actions after `vm1`'s `migrate_to` from `b` to `a` succeeded. `before` is the history on `a`, and `key`
+/// the migration's transition key without the action number.
 fn plan_after(before: &str, key: &str) -> Vec<String> {
     let nodes: String = ["a", "b"].map(|name| format!("<node id='{name}' uname='{name}'/>")).concat();
     let state = |name: &str, history: &str| {
@@ -54,12 +54,12 @@ fn failed_before(time: u64, key: &str) -> String {
 #[test]
 fn a_failure_of_an_earlier_migration_says_nothing_of_this_one() {
     let here = "7:0:00000001-0000-4000-8000-000000000005";
-    // Planned by the same host before, and by another one.
+    // The earlier migration was planned by the same coordinator, or by another one.
     for key in ["3:0:00000001-0000-4000-8000-000000000005", "90:0:00000002-0000-4000-8000-000000000001"] {
         let actions = plan_after(&failed_before(1_700_000_100, key), here);
         assert_eq!(actions, ["start on b", "stop on a", "stop on b"], "it runs there: {key}");
     }
-    // One that is of this migration, and was followed by a stop; also where the clock of that node is behind.
+    // The failure belongs to this migration and was followed by a stop. This also holds if the clock of `a` is behind.
     for time in [1_700_000_850, 1_700_000_100] {
         let actions = plan_after(&failed_before(time, here), here);
         assert_eq!(actions, ["start on b", "stop on b"], "it runs nowhere: {time}");

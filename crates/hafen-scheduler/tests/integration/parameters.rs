@@ -1,9 +1,9 @@
-//! What an agent is given.
+//! The parameters that an agent receives.
 
 use hafen_cib::Cib;
 use hafen_scheduler::schedule;
 
-/// Heartbeat's scripts get their arguments so. Without its `r0`, `drbddisk` acts on all resources of DRBD.
+/// Heartbeat's scripts get their arguments from numbered parameters. Without its `r0`, `drbddisk` acts on all DRBD resources.
 #[test]
 fn a_parameter_may_have_a_number_as_its_name() {
     let xml = "<cib validate-with='pacemaker-4.0' epoch='1' num_updates='0' admin_epoch='0' have-quorum='1'><configuration>\

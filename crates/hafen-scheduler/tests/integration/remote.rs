@@ -1,4 +1,4 @@
-//! Remote nodes and guest nodes that have not joined: what may run there is left alone.
+//! Remote nodes and guest nodes that have not joined: resources that may run there are unmanaged.
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "tests read files")]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,7 +19,7 @@ fn base(id: &str) -> &str {
     id.split_once(':').map_or(id, |(base, _)| base)
 }
 
-/// What a plan does to resources: their names with the tasks. Asking for their state counts.
+/// Returns the tasks in a plan by resource, including probes and monitors.
 fn touched(plan: &Plan) -> BTreeMap<String, BTreeSet<String>> {
     let mut touched: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for action in &plan.actions {
@@ -33,7 +33,7 @@ fn touched(plan: &Plan) -> BTreeMap<String, BTreeSet<String>> {
     touched
 }
 
-/// The names of nodes without a cluster stack, as the configuration and the members' histories have them.
+/// Returns the names of remote nodes and guest nodes, from the configuration and the histories. Nodes of bundles are left out.
 fn remote_names(cib: &Cib) -> BTreeSet<String> {
     let is_connection = |element: &Element<'_>| {
         element.attribute("type") == Some("remote") && element.attribute("provider") == Some("pacemaker")
@@ -57,7 +57,7 @@ fn remote_names(cib: &Cib) -> BTreeSet<String> {
     names.into_iter().map(str::to_owned).filter(|name| !managed.contains(name)).collect()
 }
 
-/// These need not join: they end with their containers.
+/// Returns the nodes of bundles. They need not join, because they end with their containers.
 fn nodes_of_bundles(cib: &Cib) -> BTreeSet<String> {
     let configured = bundles::replicas(cib).into_iter().filter_map(|replica| Some(replica.inside?.node));
     let former = cib.root().descendants().filter_map(|record| {
@@ -67,8 +67,8 @@ fn nodes_of_bundles(cib: &Cib) -> BTreeSet<String> {
     configured.chain(former).collect()
 }
 
-/// Resources that may run on a node without a cluster stack: the newest operation there neither stopped them nor found
-/// them stopped or impossible.
+/// Returns the resources that may run on a remote node or guest node. Their newest operation there is neither a successful stop,
+/// nor a probe that found them stopped or unable to run.
 fn maybe_there(cib: &Cib) -> BTreeSet<String> {
     let (names, managed) = (remote_names(cib), nodes_of_bundles(cib));
     let mut found = BTreeSet::new();
@@ -99,7 +99,7 @@ fn maybe_there(cib: &Cib) -> BTreeSet<String> {
     found
 }
 
-/// A bundle's primitive that a plan starts or promotes anywhere but in one of its containers.
+/// Returns a bundle's primitive that the plan starts or promotes outside its containers, if there is one.
 fn started_outside(cib: &Cib, plan: &Plan) -> Option<String> {
     let insides: Vec<_> = bundles::replicas(cib).into_iter().filter_map(|replica| replica.inside).collect();
     plan.actions.iter().filter(|action| matches!(action.task(), "start" | "promote")).find_map(|action| {
@@ -111,7 +111,7 @@ fn started_outside(cib: &Cib, plan: &Plan) -> Option<String> {
     })
 }
 
-/// Of all of Pacemaker's cases with such nodes.
+/// Runs on all of Pacemaker's cases that have such nodes.
 #[test]
 fn no_plan_touches_what_may_run_on_a_remote_node() {
     let Some(folder) = hafen_testing::require_scheduler_cases() else { return };
@@ -153,7 +153,7 @@ fn each_thing_that_is_left_alone_is_told_in_a_sentence() {
     assert_eq!(left_alone(&case("clone-everywhere"), NOW), Vec::<String>::new());
 }
 
-/// What a running cluster that takes this file in would start a second time.
+/// Returns the error for a file with a resource that a running cluster would start a second time.
 fn refused(cib: &Cib) -> Option<String> {
     let status = cib.status().expect("a status section");
     second_starts(cib, status, NOW).map(|found| format!("{}. {}.", found.message, found.mend))
@@ -170,7 +170,7 @@ fn what_runs_on_a_remote_node_is_not_taken_in_to_start_on_a_host_as_well() {
          would start web on a host as well. Set is-managed=false for web first, or stop web there and save \
          the file again."
     );
-    // Its constraint alone has it left alone, without any history.
+    // The location constraint is enough to make web unmanaged, without any history.
     assert_eq!(refused(&parse(&text)), None);
     let meta = |name: &str, value: &str| {
         let pair = format!("<nvpair id=\"web-m\" name=\"{name}\" value=\"{value}\"/>");
@@ -190,7 +190,8 @@ fn what_runs_on_a_remote_node_is_not_taken_in_to_start_on_a_host_as_well() {
     assert_eq!(refused(&parse(&stopped)), None);
 }
 
-/// Without its status section, no plan starts on a host what a file says may run on a remote node, unless that is refused.
+/// Loading a file discards its status section. Unless the file is refused, no plan may then start a resource that the status
+/// showed on a remote node.
 #[test]
 fn every_second_start_is_refused() {
     let Some(folder) = hafen_testing::require_scheduler_cases() else { return };
@@ -205,7 +206,7 @@ fn every_second_start_is_refused() {
             refusals += 1;
             continue;
         }
-        // The members are there, and nothing runs on them.
+        // Keep the nodes' states, but remove their histories.
         let mut fresh = cib.clone();
         let histories: Vec<_> =
             fresh.node_states().flat_map(|state| state.children_named("lrm")).map(Element::node).collect();

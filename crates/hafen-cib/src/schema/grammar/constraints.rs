@@ -1,4 +1,4 @@
-//! Constraints.
+//! The grammar of constraints.
 
 use super::super::types::Type::{self, Boolean, Id, IdRef, Score, Text, Word};
 use super::super::{Kind, Version};
@@ -136,7 +136,7 @@ fn location(element: Element<'_>, _: Version) -> Option<String> {
     in_order(element, &["resource_set", "rule", "lifetime"])
 }
 
-/// A constraint is either about what attributes name, or about sets.
+/// Checks that a constraint names its resources either in attributes or in resource sets, but not in both.
 fn pair_or_sets(element: Element<'_>, needed: &[&str], further: &[&str]) -> Option<String> {
     let has = |name: &&&str| element.attribute(name).is_some();
     if element.child("resource_set").is_some() {

@@ -1,4 +1,4 @@
-//! The grammar: what each kind of element of the configuration may have.
+//! The grammar: the attributes and children that each kind of configuration element may have.
 
 mod constraints;
 mod others;
@@ -24,12 +24,12 @@ const fn must(name: &'static str, values: Type) -> Attribute {
 }
 
 impl Attribute {
-    /// From this version on.
+    /// Restricts the attribute to this schema version and later ones.
     const fn since(self, major: u32, minor: u32) -> Self {
         Self { versions: Versions { since: version(major, minor), ..self.versions }, ..self }
     }
 
-    /// Before this version.
+    /// Restricts the attribute to schema versions before this one.
     const fn until(self, major: u32, minor: u32) -> Self {
         Self { versions: Versions { until: version(major, minor), ..self.versions }, ..self }
     }
@@ -52,12 +52,12 @@ const fn one(name: &'static str, kind: &'static Kind) -> Child {
 }
 
 impl Child {
-    /// From this version on.
+    /// Restricts the child to this schema version and later ones.
     const fn since(self, major: u32, minor: u32) -> Self {
         Self { versions: Versions { since: version(major, minor), ..self.versions }, ..self }
     }
 
-    /// Before this version.
+    /// Restricts the child to schema versions before this one.
     const fn until(self, major: u32, minor: u32) -> Self {
         Self { versions: Versions { until: version(major, minor), ..self.versions }, ..self }
     }
@@ -67,7 +67,7 @@ fn nothing(_: Element<'_>, _: Version) -> Option<String> {
     None
 }
 
-/// The version by which a section is judged: some were not given what others got at the same time.
+/// Returns the schema version that applies inside a section. Some sections got grammar changes later than others.
 pub(in super::super) fn version_inside(section: &str, at: Version) -> Version {
     match section {
         "crm_config" | "rsc_defaults" | "op_defaults" if at < version(3, 0) => version(1, 0),
@@ -76,7 +76,7 @@ pub(in super::super) fn version_inside(section: &str, at: Version) -> Version {
     }
 }
 
-/// Children whose order counts.
+/// Checks that the named children appear in this order.
 fn in_order(element: Element<'_>, order: &[&str]) -> Option<String> {
     let rank = |child: Element<'_>| order.iter().position(|name| *name == child.name());
     let ranks: Vec<usize> = element.children().filter_map(rank).collect();
@@ -94,7 +94,7 @@ const fn role(name: &'static str) -> Attribute {
     may(name, ROLES).since(3, 7)
 }
 
-/// The root; its children are looked at by hand.
+/// The root element. Separate code validates its children.
 pub(in super::super) static CIB: Kind = Kind {
     attributes: &[
         must("validate-with", Text),
@@ -152,7 +152,7 @@ static NODE: Kind = Kind {
     also: nothing,
 };
 
-/// Two attributes that exclude each other.
+/// Checks that two mutually exclusive attributes are not both set.
 fn both(element: Element<'_>, first: &str, second: &str) -> Option<String> {
     let both = element.attribute(first).is_some() && element.attribute(second).is_some();
     both.then(|| format!("has both `{first}` and `{second}`"))

@@ -1,4 +1,4 @@
-//! Fencing levels, access control, tags and alerts.
+//! The grammar of fencing levels, ACLs, tags and alerts.
 
 use super::super::types::Type::{DeviceNames, Id, IdRef, LevelIndex, Positive, Text, Word};
 use super::super::{Kind, version};
@@ -28,7 +28,7 @@ static LEVEL: Kind = Kind {
         })
     },
 };
-/// Access control as it was before 2.0.
+/// The ACL syntax of schemas before 2.0.
 pub(super) static OLD_ACLS: Kind = Kind {
     attributes: &[],
     children: &[any("acl_user", &OLD_USER), any("acl_role", &OLD_ROLE)],

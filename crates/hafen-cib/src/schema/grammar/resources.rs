@@ -1,4 +1,4 @@
-//! Resources.
+//! The grammar of resources.
 
 use super::super::types::Type::{self, Boolean, Id, IdRef, Integer, Range, Text, Word};
 use super::super::{Attribute, Child, Kind, Version};

@@ -1,4 +1,4 @@
-//! Sets of names and values, and the rules on which they depend.
+//! The grammar of nvpair sets and of rules.
 
 use super::super::types::Type::{self, Id, IdRef, NotOneOf, Score, Text, Word};
 use super::super::{Attribute, Kind, Version, version};
@@ -49,7 +49,7 @@ const FENCE_COMMANDS: Type = NotOneOf(&[
     "pcmk_reboot_cmd",
     "pcmk_status_cmd",
 ]);
-/// What is an operation's own attribute was no parameter in 3.0.
+/// Attributes of `<op>`, which schema 3.0 forbids as parameters of an operation.
 const OPERATION_ATTRIBUTES: Type = NotOneOf(&[
     "interval-origin",
     "start-delay",
@@ -60,13 +60,13 @@ const OPERATION_ATTRIBUTES: Type = NotOneOf(&[
     "timeout",
     "requires",
 ]);
-/// Membership layers that there are no more.
+/// Obsolete membership layers.
 const OLD_LAYERS: [&str; 5] =
     ["heartbeat", "openais", "classic openais", "classic openais (with plugin)", "cman"];
 
 const SET_ATTRIBUTES: &[Attribute] = &[may("id", Id), may("id-ref", IdRef), may("score", Score)];
 
-/// A set of pairs, and what their names may be.
+/// Defines a kind of set and its nvpairs, with the allowed names.
 macro_rules! set {
     ($set:ident, $pair:ident, $also:expr, $($name:expr),+) => {
         pub(super) static $set: Kind = Kind {
@@ -142,7 +142,7 @@ set!(
     name(Text).since(3, 1)
 );
 
-/// Something either is itself, or stands for another element and has nothing of its own.
+/// Checks that an element has either an `id`, or an `id-ref` and no other content.
 pub(super) fn id_or_reference(element: Element<'_>, _: Version) -> Option<String> {
     match (element.attribute("id-ref"), element.id()) {
         (None, None) => Some("has no `id`".to_owned()),
@@ -309,7 +309,7 @@ fn date_expression(element: Element<'_>, at: Version) -> Option<String> {
         (element.child("duration").is_some(), element.child("date_spec").is_some());
     let operation = element.attribute("operation")?;
     let fits = match operation {
-        // A duration was instead of an end.
+        // Before 3.9, a duration replaces `end`.
         "in_range" if at < version(3, 9) => {
             end != (duration && start) && !(end && duration) && !specification
         }

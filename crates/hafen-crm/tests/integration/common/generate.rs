@@ -1,19 +1,18 @@
-//! Random configurations in the language.
+//! Generates random configurations in the crm language.
 
 use super::dice::Dice;
 
-/// A configuration being made: what there is already, for others to refer to.
+/// A configuration being generated. It tracks the existing objects, so that later statements can refer to them.
 pub struct Generator {
     dialect: Dialect,
     pub(super) dice: Dice,
     pub(super) statements: Vec<Vec<String>>,
     pub(super) nodes: Vec<String>,
     pub(super) templates: Vec<String>,
-    /// Primitives that are in nothing.
+    /// Primitives without a parent.
     pub(super) free: Vec<String>,
-    /// Groups that are in nothing.
+    /// Groups without a parent.
     pub(super) groups: Vec<String>,
-    /// All resources.
     pub(super) resources: Vec<String>,
     pub(super) devices: Vec<String>,
     pub(super) roles: Vec<String>,
@@ -22,16 +21,16 @@ pub struct Generator {
     number: usize,
 }
 
-/// Which forms are drawn.
+/// The subset of the language to generate.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Dialect {
-    /// What crmsh takes as well, and makes the same of.
+    /// Only forms that crmsh also accepts, with the same result.
     Common,
-    /// All of the language.
+    /// The whole language.
     Whole,
 }
 
-/// A configuration of a seed, as text.
+/// Generates the configuration text for a seed.
 pub fn text(seed: u64, dialect: Dialect) -> String {
     let mut generator = Generator::new(seed, dialect);
     generator.configuration();
@@ -99,7 +98,7 @@ impl Generator {
         }
     }
 
-    /// The statements as a text: in lines of their own, continued, with comments between them.
+    /// Renders the statements as text, with random line continuations, blank lines and comments.
     pub fn write(&mut self) -> String {
         let mut text = String::new();
         for words in std::mem::take(&mut self.statements) {
@@ -124,7 +123,8 @@ impl Generator {
         text
     }
 
-    /// Whether a form is drawn that crmsh does not take, or makes something else of.
+    /// Randomly decides whether to use a form that crmsh rejects or interprets differently. Always `false` for
+    /// [`Dialect::Common`].
     pub(super) fn own(&mut self, percent: usize) -> bool {
         self.dialect == Dialect::Whole && self.dice.chance(percent)
     }
@@ -133,7 +133,7 @@ impl Generator {
         self.statements.push(words);
     }
 
-    /// A name that was not there.
+    /// Returns a new, unique name.
     pub(super) fn name(&mut self, head: &str) -> String {
         self.number += 1;
         let form = self.dice.below(12);
@@ -145,13 +145,13 @@ impl Generator {
         }
     }
 
-    /// One of the resources.
+    /// Picks a random resource.
     pub(super) fn resource(&mut self) -> String {
         let at = self.dice.below(self.resources.len());
         self.resources[at].clone()
     }
 
-    /// So many different resources, if there are.
+    /// Picks `count` distinct resources, or all if there are fewer.
     pub(super) fn several(&mut self, count: usize) -> Vec<String> {
         let mut all = self.resources.clone();
         let mut some = Vec::new();
@@ -166,7 +166,7 @@ impl Generator {
         self.nodes[at].clone()
     }
 
-    /// A value, in quotes where it needs them, and sometimes where not.
+    /// Returns a random value. It is quoted where necessary, and sometimes where not.
     pub(super) fn value(&mut self) -> String {
         const VALUES: [&str; 16] = [
             "1",
@@ -186,13 +186,13 @@ impl Generator {
             "yes",
             "v_1-2",
         ];
-        // crmsh writes other letters as their numbers, ampersand and all.
+        // crmsh writes non-ASCII letters as numeric character references, including the ampersand.
         let value = if self.own(10) { "naïve" } else { self.dice.pick(&VALUES) };
         let plain = value.chars().all(|char| char.is_ascii_alphanumeric() || "._-/=;,%".contains(char));
         if plain && self.dice.chance(80) { value.to_string() } else { format!("\"{value}\"") }
     }
 
-    /// `NAME=VALUE` of some of these names.
+    /// Returns `NAME=VALUE` pairs for a random, non-empty subset of `names`.
     pub(super) fn pairs(&mut self, names: &[&str]) -> Vec<String> {
         let mut some = self.dice.some(names, 40);
         if some.is_empty() {
@@ -201,14 +201,14 @@ impl Generator {
         some.into_iter().map(|name| format!("{name}={}", self.value())).collect()
     }
 
-    /// The head of a list: at times a name, a score, a rule.
+    /// Returns the head of an attribute list: an id, a score and a rule, each optional.
     pub(super) fn list_head(&mut self, id: &str) -> Vec<String> {
         let mut words = Vec::new();
         if self.dice.chance(8) {
             words.push(format!("$id={}", self.name(id)));
         }
         if self.dice.chance(6) {
-            // crmsh takes `inf` there as it is.
+            // crmsh does not expand `inf` in this position.
             let score = self.score();
             words.push(if score.ends_with("inf") && !self.own(100) {
                 "INFINITY:".into()
@@ -299,7 +299,7 @@ impl Generator {
             10 => format!("date in start=2024-01-01 hours={number}"),
             _ => "date spec hours=9-16 weekdays=1-5".to_string(),
         };
-        // A value with a blank is one word.
+        // A quoted value with a space is one word.
         let mut words: Vec<String> = Vec::new();
         let mut open = false;
         for word in said.split(' ') {

@@ -1,4 +1,4 @@
-//! What the tests of the language share.
+//! Helpers shared by the tests of the crm language.
 #![allow(unreachable_pub, reason = "a test binary")]
 
 pub mod dice;
@@ -11,16 +11,16 @@ pub mod shape;
 use hafen_cib::{Cib, Element};
 use hafen_crm::{Diagnostic, Filter, Mode, apply, parse, show};
 
-/// An empty CIB, as the generated configurations begin with.
+/// The empty CIB that generated configurations are applied to.
 pub const EMPTY: &str = r#"<cib crm_feature_set="3.20.0" validate-with="pacemaker-4.0" epoch="1" num_updates="0" admin_epoch="0">
   <configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>"#;
 
-/// All mistakes with their places.
+/// Renders all diagnostics with their source locations.
 pub fn tell(text: &str, problems: &[Diagnostic]) -> String {
     problems.iter().map(|problem| problem.render("text", text)).collect()
 }
 
-/// What a text makes of a CIB.
+/// Applies a text to the CIB whose XML is `before`.
 pub fn make(before: &str, text: &str) -> Result<Cib, String> {
     let mut cib = Cib::parse(before).map_err(|error| error.to_string())?;
     let statements = parse(text).map_err(|problems| tell(text, &problems))?;
@@ -28,17 +28,17 @@ pub fn make(before: &str, text: &str) -> Result<Cib, String> {
     Ok(cib)
 }
 
-/// The whole configuration as text.
+/// Renders the whole configuration as text.
 pub fn shown(cib: &Cib) -> String {
     show(cib, &Filter::default())
 }
 
-/// The sections that say something, by name: neither their order nor that of attributes means anything.
+/// Renders the non-empty sections for comparison. Sections and attributes are sorted by name, because their order has no meaning.
 pub fn canonical(configuration: Element<'_>) -> String {
     sections(configuration, |_| {})
 }
 
-/// As [`canonical`], with the objects of every section in the order of their texts.
+/// Like [`canonical`], but also sorts the objects of each section by their text.
 pub fn sorted(configuration: Element<'_>) -> String {
     sections(configuration, |objects| objects.sort())
 }
@@ -75,7 +75,7 @@ fn sections(configuration: Element<'_>, arrange: fn(&mut Vec<String>)) -> String
     text
 }
 
-/// The first lines that differ.
+/// Formats the first lines in which two texts differ.
 pub fn difference(what: &str, names: [&str; 2], expected: &str, found: &str) -> String {
     let lines = expected.lines().zip(found.lines()).position(|(one, other)| one != other);
     let at = lines.unwrap_or_else(|| expected.lines().count().min(found.lines().count()));

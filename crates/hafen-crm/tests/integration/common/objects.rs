@@ -1,8 +1,8 @@
-//! The random objects of a configuration, one function for each statement.
+//! Generates the random objects of a configuration, with one function per statement.
 
 use super::generate::Generator;
 
-/// Words of a text without quotes.
+/// Splits a text that has no quotes into words.
 pub fn words(text: &str) -> Vec<String> {
     text.split_whitespace().map(str::to_string).collect()
 }
@@ -33,7 +33,7 @@ impl Generator {
         self.nodes.push(name);
     }
 
-    /// The parts that a primitive and a template have.
+    /// Adds the parts that primitives and templates have in common.
     fn parts(&mut self, id: &str, said: &mut Vec<String>) {
         if self.dice.chance(8) {
             said.push("description=\"what it is for\"".to_string());
@@ -49,7 +49,7 @@ impl Generator {
                 said.push(format!("$id-ref={}", self.lists[at]));
             } else {
                 let meta = self.meta();
-                // crmsh does not show the name of a list, whatever refers to it.
+                // crmsh does not show the id of a list, even if something refers to it.
                 if !meta[0].starts_with("$id") || self.own(100) {
                     self.lists.push(id.to_string());
                 }
@@ -94,7 +94,7 @@ impl Generator {
             said.push("enabled=false".to_string());
         }
         if self.dice.chance(8) {
-            // Without an interval crmsh takes that for a mistake.
+            // crmsh rejects this parameter on an operation without an interval.
             if said.iter().any(|word| word.starts_with("interval")) || self.own(50) {
                 said.push("OCF_CHECK_LEVEL=10".to_string());
             }
@@ -151,7 +151,7 @@ impl Generator {
         self.devices.push(name);
     }
 
-    /// A group, a clone or a promotable clone of what is in nothing.
+    /// Adds a group, a clone or a promotable clone of resources that have no parent yet.
     pub(super) fn parent(&mut self) {
         let form = self.dice.below(4);
         let mut said = match form {
@@ -177,7 +177,7 @@ impl Generator {
                 let at = self.dice.below(pool.len());
                 let pool = if from_group { &mut self.groups } else { &mut self.free };
                 let member = pool.swap_remove(at);
-                // crmsh makes a clone of `ms` only when it commits.
+                // crmsh converts `ms` to a clone only when it commits.
                 let word = if self.own(40) { self.dice.pick(&["ms", "master"]) } else { "clone" };
                 let name = self.name("cl");
                 self.resources.push(name.clone());

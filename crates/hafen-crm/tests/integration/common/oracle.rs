@@ -1,10 +1,10 @@
-//! Debian 13's crmsh, in a root of its own.
+//! Runs Debian 13's crmsh in a chroot, as the reference implementation.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// A folder inside of the root, in which crmsh runs on the CIB in `cib.xml`.
+/// A folder inside the chroot, in which crmsh works on the CIB in `cib.xml`.
 pub struct Oracle {
     root: PathBuf,
     folder: tempfile::TempDir,
@@ -24,7 +24,7 @@ impl Oracle {
         fs::read_to_string(self.folder.path().join(name)).ok()
     }
 
-    /// Run a command of the shell there: whether it went well, and what it said.
+    /// Runs a shell command in the folder. Returns whether it succeeded, its stdout and its stderr.
     pub fn run(&self, command: &str, seconds: usize) -> (bool, String, String) {
         let inside = Path::new("/").join(self.folder.path().strip_prefix(&self.root).expect("inside"));
         let script = format!("cd {} && timeout {seconds} {command}", inside.display());
@@ -39,7 +39,7 @@ impl Oracle {
     }
 }
 
-/// What crmsh complains of, without its colours.
+/// Returns crmsh's error lines, without colour codes.
 pub fn complaints(out: &str, err: &str) -> String {
     let told: Vec<&str> = out.lines().chain(err.lines()).filter(|line| line.contains("ERROR")).collect();
     told.join("\n").replace("\u{1b}[31m", "").replace("\u{1b}[0m", "")

@@ -1,10 +1,10 @@
-//! The random constraints and lists of a configuration, one function for each statement.
+//! Generates the random constraints and lists of a configuration, with one function per statement.
 
 use super::generate::Generator;
 use super::objects::words;
 
 impl Generator {
-    /// Members in sets with brackets of both kinds, and at times with what they do.
+    /// Returns resource sets with both kinds of brackets. Some members get a role or action from `suffixes`.
     fn sets(&mut self, suffixes: &[&str]) -> Vec<String> {
         let count = 3 + self.dice.below(4);
         let mut left = self.several(count);
@@ -234,7 +234,7 @@ impl Generator {
 
     pub(super) fn options(&mut self) {
         let word = self.dice.pick(&["property", "rsc_defaults", "op_defaults"]).to_string();
-        // crmsh shows several sets by their ids, though their order counts, and takes an unnamed one only once.
+        // crmsh sorts several sets by id, although their order matters, and accepts an unnamed set only once.
         if self.statements.iter().any(|said| said[0] == word) && !self.own(100) {
             return;
         }
@@ -244,7 +244,7 @@ impl Generator {
             1 => Some(format!("{}:", self.name("set").replace('.', "-"))),
             _ => None,
         };
-        // A rule that comes later crmsh puts behind the values.
+        // crmsh puts a rule that is added later after the values.
         let ruled = named.is_some() || self.own(100);
         said.extend(named);
         if word != "property" && ruled && self.dice.chance(40) {
@@ -264,12 +264,12 @@ impl Generator {
             return;
         }
         let mut said = vec!["fencing_topology".to_string()];
-        // Which nodes there are crmsh knows only after they are committed.
+        // crmsh knows the nodes only after they are committed.
         if self.own(30) {
             said.extend(self.devices.clone());
         } else {
             let mut targets: Vec<String> = self.nodes.iter().map(|node| format!("{node}:")).collect();
-            // crmsh reads these, but shows them as XML.
+            // crmsh parses these targets, but shows them as XML.
             if self.own(100) {
                 targets.extend(["attr:site=a".to_string(), "pattern:web.*".to_string()]);
             }

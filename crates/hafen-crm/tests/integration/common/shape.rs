@@ -1,13 +1,13 @@
-//! What a configuration says, whatever its inner ids are.
+//! Normalizes a configuration, so that it can be compared regardless of its inner ids.
 
 use std::collections::BTreeMap;
 
 use hafen_cib::{Cib, Element};
 
-/// What an `id-ref` names, by its place: the object above, and which of the elements in it.
+/// Maps an id to the position of its element: the top-level object's id and the index within it. Used to compare `id-ref` values.
 type Places<'c> = BTreeMap<&'c str, String>;
 
-/// The configuration without the ids inside of objects, sections and objects in an order of their own.
+/// Returns the objects of all sections as sorted texts, without the ids inside them.
 pub fn shape(cib: &Cib) -> Vec<String> {
     let objects = || cib.configuration().into_iter().flat_map(Element::children).flat_map(Element::children);
     let mut places = Places::new();
@@ -32,13 +32,13 @@ fn is_member(element: &Element<'_>) -> bool {
     matches!(element.name(), "primitive" | "group")
 }
 
-/// The children, members last: where these stand among lists does not matter.
+/// Returns the children with the member resources last, because their position among the attribute lists does not matter.
 fn children(element: Element<'_>) -> impl Iterator<Item = Element<'_>> {
     let lists = element.children().filter(|child| !is_member(child));
     lists.chain(element.children().filter(is_member))
 }
 
-/// An element and all below it, in the order of [`children`].
+/// Returns an element and all its descendants, in the order of [`children`].
 fn ordered(element: Element<'_>) -> Vec<Element<'_>> {
     std::iter::once(element).chain(children(element).flat_map(ordered)).collect()
 }
@@ -56,7 +56,7 @@ fn write(element: Element<'_>, top: bool, places: &Places<'_>, into: &mut String
         })
         .collect();
     attributes.retain(|(name, value)| element.name() != "node" || (*name, *value) != ("type", "member"));
-    // What holds without it.
+    // Drop attributes that have their default value.
     let for_strings = matches!(element.attribute("operation"), Some("eq" | "ne"));
     attributes.retain(|pair| *pair != ("boolean-op", "and") && !(for_strings && *pair == ("type", "string")));
     attributes.sort_unstable();

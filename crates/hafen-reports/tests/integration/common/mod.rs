@@ -1,16 +1,16 @@
-//! What the tests share: graphs as multisets of actions and of edges between them.
+//! Shared test helpers: transition graphs as multisets of actions and edges.
 
 use std::collections::BTreeMap;
 
 use hafen_cib::xml::{Document, Element};
 
-/// What makes an action the same in two graphs: kind, operation, key, place.
+/// Identifies an action across graphs: kind, operation, key, node.
 pub(crate) type Identity = (String, String, String, String);
 
 /// An action with its attributes and its synapse's priority.
 pub(crate) type Detail = (Identity, Vec<(String, String)>, String);
 
-/// A graph without its numbers.
+/// A transition graph without its action IDs.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Graph {
     pub(crate) actions: BTreeMap<Identity, usize>,
@@ -37,7 +37,7 @@ fn event_of(synapse: Element<'_>) -> Option<Element<'_>> {
     synapse.child("action_set")?.children().next()
 }
 
-/// Reads a transition graph.
+/// Parses a transition graph.
 pub(crate) fn read_graph(source: &str) -> Graph {
     let document = Document::parse(source).expect("a graph is XML");
     let mut graph = Graph::default();

@@ -21,7 +21,7 @@ fn action(id: u32, kind: ActionKind, inputs: &[u32]) -> Action {
     }
 }
 
-/// An operation of the resource `vmID`.
+/// Builds an operation of the resource `vmID`.
 fn operation(id: u32, task: &str, inputs: &[u32]) -> Action {
     let resource = ResourceRef {
         id: format!("vm{id}"),
@@ -54,12 +54,12 @@ fn remote_probe(id: u32, inputs: &[u32]) -> Action {
     Action { node: Some(node("remote1")), router: Some(node("host1")), ..operation(id, "monitor", inputs) }
 }
 
-/// The links as (first, then).
+/// Returns the orderings as (first, then).
 fn links(actions: &[Action]) -> BTreeSet<(u32, u32)> {
     actions.iter().flat_map(|then| then.inputs.iter().map(|first| (*first, then.id))).collect()
 }
 
-/// Whether links lead from one action to another, or to itself.
+/// Whether a non-empty path of orderings leads from `from` to `to`, which may be the same action.
 fn leads(links: &BTreeSet<(u32, u32)>, from: u32, to: u32) -> bool {
     let mut reached = BTreeSet::new();
     let mut open = vec![from];
@@ -70,7 +70,8 @@ fn leads(links: &BTreeSet<(u32, u32)>, from: u32, to: u32) -> bool {
     reached.contains(&to)
 }
 
-/// The links that are cut as (first, then), and the warnings. No cycle may be left, and nothing else may change.
+/// Breaks the cycles, and returns the cut orderings as (first, then) with the warnings. Asserts that no cycle is left and nothing
+/// else has changed.
 fn cut(before: &[Action]) -> (Vec<(u32, u32)>, Vec<String>) {
     let (mut after, mut warnings) = (before.to_vec(), Vec::new());
     break_cycles(&mut after, &mut warnings);

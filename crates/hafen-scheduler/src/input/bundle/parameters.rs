@@ -1,4 +1,4 @@
-//! The parameters that a bundle gives to the agents of its containers and addresses.
+//! Builds the agent parameters of a bundle's containers and IP addresses.
 
 use std::fmt::Write as _;
 use std::net::{IpAddr, Ipv4Addr};
@@ -10,25 +10,25 @@ use crate::input::nvpairs::Values;
 use crate::score;
 
 const DEFAULT_CONTROL_PORT: &str = "3121";
-/// What a container with a primitive runs, unless `run-command` says otherwise.
+/// Default `run-command` of a container with a primitive.
 pub const REMOTE_DAEMON: &str = "/usr/sbin/pacemaker-remoted";
-/// The key of that daemon, which such a container mounts.
+/// Authentication key of the remote daemon. Containers with a primitive mount it.
 pub const REMOTE_KEY: &str = "/etc/pacemaker/authkey";
-/// Below it each replica has a folder for its `/var/log`.
+/// Parent of the directories that the replicas mount as `/var/log`.
 const LOG_ROOT: &str = "/var/log/pacemaker/bundles";
 
-/// What is configured about a bundle.
+/// A bundle's configuration.
 pub(crate) struct Layout<'a> {
     pub(crate) id: &'a str,
     pub(crate) element: Element<'a>,
     pub(crate) container: Element<'a>,
     pub(crate) replicas: u32,
     pub(crate) has_primitive: bool,
-    /// Of the replicas, by their numbers.
+    /// IP addresses, indexed by replica number.
     addresses: Vec<IpAddr>,
 }
 
-/// The address after one. IPv4 addresses that end in 0 or 255 are left out.
+/// Returns the next address, skipping IPv4 addresses that end in 0 or 255.
 fn next_address(address: &IpAddr) -> Option<IpAddr> {
     Some(match *address {
         IpAddr::V4(address) => {
@@ -134,7 +134,7 @@ impl<'a> Layout<'a> {
         ])
     }
 
-    /// Gives the folders that are this replica's alone: its agent makes them.
+    /// Appends the volume options. Returns the replica's private directories, which its agent creates.
     fn add_mounts(&self, name: &str, options: &mut String) -> Vec<String> {
         let storage = self.element.child("storage").into_iter();
         let configured =
@@ -179,7 +179,7 @@ impl<'a> Layout<'a> {
         }
     }
 
-    /// Each replica knows the addresses of all by their names.
+    /// Appends host entries, so that each replica can resolve the names of all replicas.
     fn add_host_names(&self, options: &mut String) {
         let add_host = self.network("add-host").is_none_or(score::is_true);
         for (number, address) in self.addresses.iter().enumerate() {
